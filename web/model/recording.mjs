@@ -56,10 +56,11 @@ export const showsResponse = (message) => !isHeartbeat(message) && !Number.isNaN
  */
 export function recordElection(source, wanted) {
   const history = snapshot(source);
-  const start = Math.max(wanted.t - longestPrelude, wanted.lostAt - 250 || wanted.t - 2500);
-  const all = alignMessages(history, start, wanted.t + 250);
   const isWanted = (/** @type {Milestone} */ one) => one.kind === 'elected' && one.term === wanted.term;
-  const election = /** @type {Election} */ (milestones(history, Infinity).find(isWanted) ?? wanted);
+  const locate = () => /** @type {Election} */ (milestones(history, Infinity).find(isWanted) ?? wanted);
+  alignAround(history, ...periodOf(wanted));
+  const all = alignMessages(history, ...periodOf(locate()));
+  const election = locate();
 
   const relevant = roundsOf(all).filter((round) => round.began <= election.t && round.term <= election.term);
   const { vote, preVote } = winningBallots(relevant, election);
@@ -73,6 +74,25 @@ export function recordElection(source, wanted) {
   const appends = perLink(all.filter((message) => message.term === election.term && (message.request.entries || isRejection(message.response))), 2);
   const messages = [...heartbeats, ...prelude.filter(({ rpc }) => rpc === 'timeout_now'), ...ballots.flatMap((round) => round.messages), ...appends];
   return recordingOf(history, messages.sort((a, b) => a.sent - b.sent), ballots, election);
+}
+
+/**
+ * @param {Election} election
+ * @returns {[number, number]}
+ */
+const periodOf = ({ t, lostAt }) => [Math.max(t - longestPrelude, lostAt - 250 || t - 2500), t + 250];
+
+/**
+ * Aligns the clocks before a period is chosen. Until then, two clocks can disagree by the round trip
+ * of a poll, so the receipt of a request can seem to be that far outside the period.
+ * @param {History} history
+ * @param {number} from
+ * @param {number} to
+ */
+function alignAround(history, from, to) {
+  const roundTrips = [...history.nodes.values()].flatMap((node) => node.boots).map((boot) => boot.roundTrip);
+  const error = Math.max(0, ...roundTrips.filter(Number.isFinite));
+  alignMessages(history, from - error, to + error);
 }
 
 /**
@@ -100,15 +120,16 @@ function membersOf(history, { node: winner, t }, vote) {
  * @param {1 | -1} direction
  */
 export function recordExchange(source, t, direction) {
-  const times = [...source.nodes.values()].flatMap((node) => node.boots).flatMap((boot) => {
+  const history = snapshot(source);
+  const found = [...history.nodes.values()].flatMap((node) => node.boots).flatMap((boot) => {
     const steps = direction > 0 ? stepsBetween(boot, t, Infinity) : stepsBetween(boot, -Infinity, t).reverse();
     const step = steps.find(({ record, response }) =>
       record?.type === 'sent' && (record.entries || isVote(record) || record.rpc === 'install_snapshot' || isRejection(response?.record)));
-    return step ? [step.ms + boot.offset] : [];
+    return step ? [() => step.ms + boot.offset] : [];
   });
-  const nearest = direction > 0 ? Math.min(...times) : Math.max(...times);
-  const centre = Number.isFinite(nearest) ? nearest : t - 100;
-  const history = snapshot(source);
+  const locate = found.sort((a, b) => direction * (a() - b()))[0] ?? (() => t - 100);
+  alignAround(history, locate() - 100, locate() + 100);
+  const centre = locate();
   const all = alignMessages(history, centre - 100, centre + 100);
   const important = all.filter((message) => !isHeartbeat(message));
   const byDistance = (important.length > 0 ? important : all).toSorted((a, b) => Math.abs(a.sent - centre) - Math.abs(b.sent - centre));

@@ -4,12 +4,12 @@ import { test } from 'node:test';
 import { currentBallot, refusalReason, verdictOf } from '../model/ballot.mjs';
 import { clusterAt } from '../model/cluster.mjs';
 import { recordedFlights } from '../model/flights.mjs';
-import { record } from '../model/history.mjs';
+import { newHistory, record } from '../model/history.mjs';
 import { lastElection, milestones } from '../model/milestones.mjs';
 import { Player } from '../model/player.mjs';
-import { flightsOf, positionOf, recordElection, timeAt } from '../model/recording.mjs';
+import { flightsOf, positionOf, recordElection, recordExchange, timeAt } from '../model/recording.mjs';
 import { chaptersOf } from '../scenarios/crash.mjs';
-import { failoverHistory } from './raftfixtures.mjs';
+import { failover, failoverHistory, random } from './raftfixtures.mjs';
 
 const recordingOf = (history) => recordElection(history, lastElection(milestones(history, Infinity)));
 
@@ -110,4 +110,27 @@ test('the crash scenario pauses when only the deciding vote is missing', () => {
   second.replied = first.replied - 1;
   const { until } = chaptersOf(recording, 'n1')[2];
   assert.ok(first.returned < until && until < second.returned);
+});
+
+/** Returns the history of a failover in which the browser has read the polls of some nodes late. */
+function lateHistory(lateNodes, delay) {
+  const nodes = failover(random(1));
+  const history = newHistory();
+  for (const node of nodes) record(history, node.poll(3000, nodes.filter((other) => other !== node), 1, lateNodes.includes(node.id) ? delay : 1));
+  return history;
+}
+
+test('a replay pairs its messages even if polls were read long after they had arrived', () => {
+  for (const lateNodes of [['n2'], ['n4'], ['n3', 'n4', 'n5'], ['n1', 'n2', 'n3', 'n4', 'n5']]) {
+    for (const delay of [1000, 6000, 60_000]) {
+      const history = lateHistory(lateNodes, delay);
+      const what = `${lateNodes} read ${delay} ms late`;
+      const election = recordingOf(history);
+      const termsAt = (t) => clusterAt(election.history, t).nodes.slice(1).map(({ term }) => term);
+      assert.deepEqual(termsAt(election.ballots.at(-2).began), [2, 2, 2, 2], `the terms at the pre-vote, with ${what}`);
+      assert.deepEqual(termsAt(election.election.t), [3, 2, 3, 3], `the terms at the victory, with ${what}`);
+      const messages = recordExchange(history, 100_000, -1).messages.filter(({ to }) => to !== 'n1');
+      assert.ok(messages.length > 0 && messages.every(({ receipt }) => receipt), `an exchange lacks receipts, with ${what}`);
+    }
+  }
 });
