@@ -24,6 +24,7 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  * @property {boolean} responds Whether the latest poll succeeded.
  * @property {Boot[]} boots Oldest first.
  * @property {Outage[]} outages Oldest first.
+ * @property {Parameters<typeof addOutage>[2][]} commands The kills and pauses in other nodes' traces that are not outages yet.
  * @property {Log} log
  * @property {Compaction[]} compactions Oldest first.
  */
@@ -123,6 +124,7 @@ export function record(history, report) {
   const state = silences[report.state];
   if (!state) return addRunning(node, report.sentAt);
   node.responds = false;
+  addCommands(history, node);
   const { commanded, sentAt, at } = report;
   addOutage(history, node, { state, earliest: commanded ? sentAt : heard, latest: at, commanded, confirmed: sentAt });
 }
@@ -160,7 +162,7 @@ export function limitTo(history, members) {
 function ensureNode(history, { id, address }) {
   let node = history.nodes.get(id);
   if (!node) {
-    node = history.removed.get(id) ?? { id, address, status: null, statusAt: -Infinity, responds: false, boots: [], outages: [], log: new Map(), compactions: [] };
+    node = history.removed.get(id) ?? { id, address, status: null, statusAt: -Infinity, responds: false, boots: [], outages: [], commands: [], log: new Map(), compactions: [] };
     history.removed.delete(id);
     history.nodes = byID([...history.nodes.values(), node]);
   }
@@ -212,7 +214,18 @@ function addPoll(history, { sentAt, status, only, trace }) {
     setModes(boot, status);
     addStatus(boot, status);
   }
+  addCommands(history, node);
   settleOutages(history, since);
+}
+
+/**
+ * Turns the kills and pauses of a node into outages. After a reload they may be long past, so this
+ * must wait until the node or the process control has reported on the present.
+ * @param {History} history
+ * @param {NodeHistory} node
+ */
+function addCommands(history, node) {
+  for (const command of node.commands.splice(0)) addOutage(history, node, command);
 }
 
 /**
@@ -232,7 +245,9 @@ function addTracePage(history, node, { body, sentAt, at }) {
     if (traced?.type !== 'control' || !traced.success) continue;
     const [target, state] = [history.nodes.get(traced.peer ?? ''), silences[traced.action ?? '']];
     const earliest = (traced.began_us ?? 0) / 1000 + boot.offset;
-    if (target && state) addOutage(history, target, { state, earliest, latest: ms + boot.offset, commanded: true });
+    if (!target || !state) continue;
+    target.commands.push({ state, earliest, latest: ms + boot.offset, commanded: true });
+    if (target.boots.length > 0 || target.outages.some((outage) => outage.confirmed !== undefined)) addCommands(history, target);
   }
   return steps.length > 0 ? steps[0].ms + boot.offset : undefined;
 }

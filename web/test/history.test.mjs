@@ -151,3 +151,26 @@ test('released links lead to the matching view', () => {
   assert.deepEqual(parseRoute('#open=time&prefix=jobs/count'), { view: 'fencing', params: { lease: 'jobs/count' } });
   assert.deepEqual(parseRoute(formatRoute('leases', { prefix: 'a+b&c=d/' })), { view: 'leases', params: { prefix: 'a+b&c=d/' } });
 });
+
+test('after a reload, an old kill does not say that the node is down now', () => {
+  const presence = (history, t) => clusterAt(history, t).nodes[2].presence;
+  const reload = () => {
+    const nodes = fakeNodes(3);
+    nodes[0].add(1000, { type: 'control', action: 'kill', peer: 'n3', began_us: 1_990_000, success: true });
+    const history = newHistory();
+    record(history, nodes[0].poll(60_000, nodes.slice(1)));
+    return history;
+  };
+  const running = reload();
+  assert.equal(presence(running, 60_000), 'unknown');
+  record(running, { type: 'silence', id: 'n3', at: 60_100 });
+  assert.notEqual(presence(running, 60_200), 'crashed');
+  const restarted = new FakeNode('n3', 5000);
+  restarted.become(5010, 'follower', 'n1');
+  record(running, restarted.poll(61_000, []));
+  assert.deepEqual([presence(running, 3000), presence(running, 60_900)], ['crashed', 'up']);
+
+  const dead = reload();
+  record(dead, { type: 'process', id: 'n3', state: 'dead', commanded: false, sentAt: 60_100, at: 60_200 });
+  assert.deepEqual([presence(dead, 3000), presence(dead, 60_300)], ['crashed', 'crashed']);
+});
