@@ -69,6 +69,7 @@ export const retention = 300_000;
 const maxSteps = 120_000;
 const maxBoots = 32;
 const maxSpans = 1024;
+const negligibleShift = 25;
 
 /** @type {Record<string, Silence | undefined>} */
 const silences = { kill: 'crashed', dead: 'crashed', pause: 'paused', paused: 'paused', stopped: 'stopped' };
@@ -236,7 +237,9 @@ function addCommands(history, node) {
  */
 function addTracePage(history, node, { body, sentAt, at }) {
   const boot = node.boots.find(({ id }) => id === body.boot_id) ?? addBoot(node, body.boot_id, 0);
+  const offsets = offsetsOf(node);
   estimateOffset(boot, body.now_us / 1000, sentAt, at);
+  if (boot.seq > 0) redateLog(node, offsets);
   setModes(boot, node.status);
   const steps = addTrace(boot, body);
   const lastIndex = steps.at(-1)?.state.lastIndex ?? 0;
@@ -250,6 +253,21 @@ function addTracePage(history, node, { body, sentAt, at }) {
     if (target.boots.length > 0 || target.outages.some((outage) => outage.confirmed !== undefined)) addCommands(history, target);
   }
   return steps.length > 0 ? steps[0].ms + boot.offset : undefined;
+}
+
+/** @param {NodeHistory} node */
+export const offsetsOf = ({ boots }) => boots.map(({ offset }) => offset);
+
+/**
+ * Moves the times in a node's log by as much as its clocks have been corrected, unless that is negligible.
+ * @param {NodeHistory} node
+ * @param {number[]} offsets The offsets of its boots before the correction.
+ */
+export function redateLog({ boots, log }, offsets) {
+  const shifts = boots.map(({ offset }, i) => offset - offsets[i]);
+  if (shifts.every((shift) => Math.abs(shift) < negligibleShift)) return;
+  const shiftAt = (/** @type {number} */ t) => shifts[offsets.findLastIndex((offset) => offset <= t)] ?? 0;
+  for (const [index, versions] of log) log.set(index, versions.map((one) => (one.traced ? { ...one, from: one.from + shiftAt(one.from) } : one)));
 }
 
 /**

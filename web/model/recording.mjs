@@ -3,7 +3,7 @@
 
 import { roundsOf, winningBallots } from './ballot.mjs';
 import { clusterAt } from './cluster.mjs';
-import { limitTo, snapshot } from './history.mjs';
+import { limitTo, offsetsOf, redateLog, snapshot } from './history.mjs';
 import { alignMessages } from './messages.mjs';
 import { boundOf, milestones } from './milestones.mjs';
 import { isRejection } from './progress.mjs';
@@ -90,9 +90,12 @@ const periodOf = ({ t, lostAt }) => [Math.max(t - longestPrelude, lostAt - 250 |
  * @param {number} to
  */
 function alignAround(history, from, to) {
-  const roundTrips = [...history.nodes.values()].flatMap((node) => node.boots).map((boot) => boot.roundTrip);
+  const nodes = [...history.nodes.values()];
+  const offsets = nodes.map(offsetsOf);
+  const roundTrips = nodes.flatMap((node) => node.boots).map((boot) => boot.roundTrip);
   const error = Math.max(0, ...roundTrips.filter(Number.isFinite));
   alignMessages(history, from - error, to + error);
+  nodes.forEach((node, i) => redateLog(node, offsets[i]));
 }
 
 /**

@@ -174,3 +174,13 @@ test('after a reload, an old kill does not say that the node is down now', () =>
   record(dead, { type: 'process', id: 'n3', state: 'dead', commanded: false, sentAt: 60_100, at: 60_200 });
   assert.deepEqual([presence(dead, 3000), presence(dead, 60_300)], ['crashed', 'crashed']);
 });
+
+test('the times of log entries follow a correction of the clock', () => {
+  const [n1, n2] = fakeNodes(2);
+  n1.append(500, 4, 2, 'acquire');
+  const history = newHistory();
+  record(history, n1.poll(1000, [n2], 1, 20_000));
+  record(history, n1.poll(22_000, [n2]));
+  const cluster = clusterAt(history, 600);
+  assert.equal(cellFinder([history], cluster, 600)(cluster.nodes[0], 4).kind, 'acquire');
+});

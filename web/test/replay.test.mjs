@@ -8,6 +8,7 @@ import { newHistory, record } from '../model/history.mjs';
 import { lastElection, milestones } from '../model/milestones.mjs';
 import { Player } from '../model/player.mjs';
 import { flightsOf, positionOf, recordElection, recordExchange, timeAt } from '../model/recording.mjs';
+import { cellFinder } from '../model/table.mjs';
 import { chaptersOf } from '../scenarios/crash.mjs';
 import { failover, failoverHistory, random } from './raftfixtures.mjs';
 
@@ -129,6 +130,9 @@ test('a replay pairs its messages even if polls were read long after they had ar
       const termsAt = (t) => clusterAt(election.history, t).nodes.slice(1).map(({ term }) => term);
       assert.deepEqual(termsAt(election.ballots.at(-2).began), [2, 2, 2, 2], `the terms at the pre-vote, with ${what}`);
       assert.deepEqual(termsAt(election.election.t), [3, 2, 3, 3], `the terms at the victory, with ${what}`);
+      const end = clusterAt(election.history, election.to);
+      const cellOf = cellFinder([election.history], end, election.to);
+      assert.deepEqual(end.nodes.slice(1).map((node) => cellOf(node, 4)?.kind), ['noop', 'noop', 'noop', 'noop'], `the new entries, with ${what}`);
       const messages = recordExchange(history, 100_000, -1).messages.filter(({ to }) => to !== 'n1');
       assert.ok(messages.length > 0 && messages.every(({ receipt }) => receipt), `an exchange lacks receipts, with ${what}`);
     }
