@@ -137,8 +137,25 @@ func (r *round) replaceLeader() {
 	r.changeLease()
 }
 
+// restoreOldTable changes the lease, and restarts the leader from a snapshot that lacks the change.
+func (r *round) restoreOldTable() {
+	r.snapshot(r.stale)
+	r.notef(r.stale, "takes a snapshot")
+	r.changeLease()
+	r.kill(r.stale)
+	r.start(r.stale)
+	r.notef(r.stale, "is killed, starts again and restores the snapshot")
+}
+
 // offer sends the request to the stale node, which must still believe that it leads.
 func (r *round) offer() {
+	r.sendRequest()
+	if r.stats(r.stale).State != "Leader" {
+		r.inconclusive(r.stale.name + " stepped down before it could serve the request")
+	}
+}
+
+func (r *round) sendRequest() {
 	q := request{kind: r.kind, Name: r.name, Holder: r.sender}
 	if r.kind == history.Acquire {
 		q = acquire(r.sender, r.name, long)
@@ -148,9 +165,6 @@ func (r *round) offer() {
 	r.lastIndex = r.stats(r.stale).LastIndex
 	r.pending = r.sendLater(r.stale, q)
 	r.awaitReaction()
-	if r.stats(r.stale).State != "Leader" {
-		r.inconclusive(r.stale.name + " stepped down before it could serve the request")
-	}
 }
 
 func (r *round) hasResponse() bool { return len(r.pending) > 0 }
@@ -195,8 +209,9 @@ func (r *round) isConfirmed(got reply) bool {
 func askDeposedLeader(r *round) {
 	r.replaceLeader()
 	r.offer()
-	if r.kind == history.Get { // The solution may give up on Raft after a timeout of its own.
-		r.within(time.Second, r.hasResponse)
+	// The solution may give up on Raft after a timeout of its own. Waiting for that in every case would take too long.
+	if r.staleCase == staleCases[0] {
+		r.within(6*time.Second, r.hasResponse)
 	}
 	if r.hasResponse() {
 		r.judge("is a deposed leader", "s.raft.State only says what a node believes. Before it responds, even with a refusal, the leader "+
@@ -213,14 +228,17 @@ func askDeposedLeader(r *round) {
 		"Your code probably ignores the error of the future. If Barrier or Apply fails, return an error instead of reading the table.")
 }
 
+// askNodeWithoutLeader asks a node that cannot redirect the request.
+func askNodeWithoutLeader(r *round) {
+	r.restoreOldTable()
+	r.sendRequest()
+	r.elect(r.stale)
+	r.judge("knew no leader", "A node that knows no leader cannot know the state of a lease either. Return errNoLeader instead of reading the table.")
+}
+
 // askNewLeader elects a node that has the change in its log, but cannot commit and apply it yet.
 func askNewLeader(r *round) {
-	r.snapshot(r.stale)
-	r.notef(r.stale, "takes a snapshot")
-	r.changeLease()
-	r.kill(r.stale)
-	r.start(r.stale)
-	r.notef(r.stale, "is killed, starts again and restores the snapshot")
+	r.restoreOldTable()
 	r.network.hold(entries)
 	r.notef("network", "delays log entries, but delivers votes and heartbeats")
 	r.elect(r.stale)
@@ -245,4 +263,21 @@ func askWithLateAcknowledgement(r *round) {
 	r.awaitReaction()
 	r.judge("had been deposed", "The node took an acknowledgement from before the election as proof that it still leads. VerifyLeader has "+
 		"this weakness: it also counts responses to heartbeats that were sent before the call. Commit an entry instead, with Barrier or a command.")
+}
+
+// askBehindEarlierRead gives a deposed leader the acknowledgement of an entry that an earlier get has appended.
+func askBehindEarlierRead(r *round) {
+	last := r.stats(r.stale).LastIndex
+	r.network.hold(func(m message) bool { return m.caller == r.stale && m.response && m.lastEntry > last })
+	earlier := r.sendLater(r.stale, get(r.name))
+	r.await("a follower has stored the entry of a get", r.network.isHolding)
+	r.notef("network", "delays a follower's acknowledgement of the entry of that get")
+	r.replaceLeader()
+	r.offer()
+	r.network.hold(func(m message) bool { return m.callee == r.stale || m.caller == r.stale && !m.response })
+	r.notef("network", "delivers the old acknowledgement to %s", r.stale)
+	r.receive(earlier)
+	r.awaitReaction()
+	r.judge("had been deposed", "The request shared a barrier that had been appended before the request arrived. Such a barrier proves "+
+		"only that the node was the leader at an earlier time.")
 }

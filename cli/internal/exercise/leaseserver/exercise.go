@@ -64,7 +64,10 @@ var Exercise = exercise.Exercise{
 		{Name: "unknown", About: "a deposed leader admits that it does not know the outcome", Check: directed(unknownOutcome)},
 		{
 			Name: "reads", About: "no response comes from an outdated table", Limit: 10 * time.Minute,
-			Check: directed(forEachCase(askDeposedLeader), forEachCase(askNewLeader), forEachCase(askWithLateAcknowledgement)),
+			Check: directed(
+				forEachCase(askDeposedLeader), forEachCase(askNewLeader), forEachCase(askWithLateAcknowledgement),
+				forEachCase(askNodeWithoutLeader), forEachCase(askBehindEarlierRead),
+			),
 		},
 		{Name: "chaos", About: "the rules hold for concurrent clients under random faults", Check: checkChaos},
 	},

@@ -152,17 +152,19 @@ func checkUnitTests(ctx context.Context, job *exercise.Job) error {
 }
 
 // A test binary hangs if it has used hangsAfter of CPU time, or if it has used almost none for that
-// long. The real time that it needs on a busy machine does not count, so stageLimit is only a last resort.
+// long. A hang that polls does neither, so a run also ends after runLimit, and its stacks then show
+// whether the machine was too slow. A stage has at most two runs, and compiles them first.
 const (
 	hangsAfter = 90 * time.Second
-	stageLimit = 2 * time.Hour
+	runLimit   = 20 * time.Minute
+	stageLimit = 3 * runLimit
 )
 
 // hangs watches the CPU time of a process, and reports whether the process hangs before done is closed.
 func hangs(done <-chan struct{}, cpuTime func() time.Duration) bool {
 	const interval, leastProgress = time.Second, 100 * time.Millisecond
 	var used, idle time.Duration
-	for used < hangsAfter && idle < hangsAfter {
+	for begun := time.Now(); used < hangsAfter && idle < hangsAfter && time.Since(begun) < runLimit; {
 		select {
 		case <-done:
 			return false
@@ -224,7 +226,7 @@ func starved(output []byte, cpu time.Duration) error {
 	if !quit || cpu >= hangsAfter || !workingState.Match(stacks) {
 		return nil
 	}
-	return exercise.Inconclusive(fmt.Sprintf("this machine gave the run almost no CPU time for %v", hangsAfter))
+	return exercise.Inconclusive(fmt.Sprintf("the run did not finish, but this machine gave it only %v of CPU time", cpu.Round(time.Second)))
 }
 
 // lastBytes is a writer that keeps at least the last 16 MiB of its input.

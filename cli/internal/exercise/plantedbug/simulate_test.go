@@ -59,6 +59,7 @@ func TestHangs_CountsCPUTimeAndIdleTime(t *testing.T) {
 		"slow machine":                   {200, 5 * time.Second, 1000 * time.Second, false, 1000 * time.Second},
 		"endless loop":                   {1, never, never, true, hangsAfter},
 		"endless loop on a slow machine": {10, never, never, true, 10 * hangsAfter},
+		"loop that sleeps":               {200, never, never, true, runLimit},
 		"deadlock":                       {1, 2 * time.Second, never, true, 2*time.Second + hangsAfter},
 		"unknown CPU time":               {1, 0, never, true, hangsAfter},
 	} {

@@ -14,7 +14,7 @@ import (
 
 const maxCommands, maxFileSize = 200, 256 << 10
 
-// command is one command of a solution. A command with neither args nor a request is "wait".
+// command is one command of a solution. It has either args or a request.
 type command struct {
 	line int
 	text string
@@ -29,7 +29,6 @@ type command struct {
 type request struct {
 	method, path, body string
 	follows            bool // whether redirects are followed
-	background         bool // whether the next command starts before the response has arrived
 }
 
 // lineError says why a line is invalid, or why the cluster has refused it.
@@ -74,7 +73,7 @@ func parseCommands(text string) (commands []command, err error) {
 			parts = append(parts, strings.TrimSpace(lines[i]))
 		}
 		line := strings.Join(parts, "")
-		c, err := parseLine(line, len(commands) == 0)
+		c, err := parseLine(line, !slices.ContainsFunc(commands, isPlay))
 		if err != nil {
 			return nil, lineError{number, err.Error()}
 		}
@@ -91,21 +90,29 @@ func parseCommands(text string) (commands []command, err error) {
 }
 
 func isContinued(line string) bool {
-	return strings.HasSuffix(line, `\`) && !strings.HasPrefix(line, "#")
+	return strings.HasSuffix(line, `\`) && !strings.Contains(" "+line, " #")
 }
+
+// isPlay reports whether a command does more than stop the cluster, which precedes a wipe.
+func isPlay(c command) bool { return !slices.Equal(c.args, []string{"cluster", "stop"}) }
 
 var assignment = regexp.MustCompile(`^\w+=`)
 
-// parseLine returns nil for a line that has no effect on the nodes. isFirst reports whether no command
-// precedes the line.
+// parseLine returns nil for a line that has no effect on the nodes. isFirst reports whether the play has
+// yet to begin.
 func parseLine(line string, isFirst bool) (*command, error) {
-	words, background, err := splitWords(line)
+	words, err := splitWords(line)
 	if err != nil {
 		return nil, err
 	}
 	// Variables select the student's own cluster, which the replay does not use.
-	for len(words) > 0 && (words[0] == "export" || assignment.MatchString(words[0])) {
-		words = words[1:]
+	if len(words) > 0 && words[0] == "export" {
+		return nil, nil
+	}
+	for ; len(words) > 0 && assignment.MatchString(words[0]); words = words[1:] {
+		if strings.HasPrefix(words[0], "LEASEHOLD_SERVER=") {
+			return nil, errors.New("select a node with --server instead of LEASEHOLD_SERVER")
+		}
 	}
 	if len(words) == 0 {
 		return nil, nil
@@ -114,11 +121,9 @@ func parseLine(line string, isFirst bool) (*command, error) {
 	isLeasehold := strings.HasSuffix(program, "leasehold") && len(args) > 0
 	switch {
 	case program == "curl":
-		return parseCurl(args, background)
-	case program == "wait":
-		return &command{}, nil
-	case program == "sleep":
-		return nil, errors.New(`the check waits for the nodes after each command, so remove "sleep"; to wait for a response, write "wait"`)
+		return parseCurl(args)
+	case program == "wait" || program == "sleep": // the replay waits after every command
+		return nil, nil
 	case program == "make" && len(args) > 1 && args[0] == "build":
 		return parseCluster(args[1:], isFirst)
 	case program == "make" || strings.HasSuffix(program, "cluster.sh"):
@@ -149,7 +154,7 @@ func parseCluster(args []string, isFirst bool) (*command, error) {
 	switch {
 	case verb == "status" || verb == "logs" || verb == "build":
 		return nil, nil
-	case isFirst && (verb == "stop" || verb == "wipe"): // the replay begins with a new cluster anyway
+	case verb == "wipe" && isFirst: // the replay begins with a new cluster anyway
 		return nil, nil
 	case !slices.Contains(clusterVerbs, verb):
 		return nil, fmt.Errorf("the check cannot replay %q; it accepts curl, leasehold fault, and the cluster commands %s", utf8text.Clip(verb), strings.Join(clusterVerbs, ", "))

@@ -31,18 +31,20 @@ func read(t *testing.T, text string) (string, error) {
 
 func TestReadCommands_AcceptsCommandsAsTheyArePrinted(t *testing.T) {
 	for text, want := range map[string]string{
-		"timeout n1": "cluster timeout n1",
-		"$ ./scripts/cluster.sh limit n1 4 n2,n3 # why":                           "cluster limit n1 4 n2,n3",
+		"timeout n1 # a comment \\\nsleep 5\nheal":      "cluster timeout n1; cluster heal",
+		"make stop\nmake wipe\nstart":                   "cluster stop; cluster start",
+		"timeout n1":                                    "cluster timeout n1",
+		"$ ./scripts/cluster.sh limit n1 4 n2,n3 # why": "cluster limit n1 4 n2,n3",
 		"LEASEHOLD_CLUSTER_DIR='/a b' bin/leasehold cluster kill leader follower": "cluster kill leader follower",
 		`.\bin\leasehold.exe cluster heal`:                                        "cluster heal",
 		"make build wipe\nscripts/cluster.sh start 5 --manual\nmake status":       "cluster start 5 --manual",
 		"leasehold fault cut --peers n2 --for 5s --server 127.0.0.1:9003":         "n3 fault cut --for 24h --peers n2",
 		"leasehold fault heal f2 --server=https://example.org/nodes/n4":           "n4 fault heal f2",
 		"leasehold fault heal": "cluster heal",
-		`curl -sS localhost:8100/nodes/n2/v1/acquire -d '{"holder":"#'\''$"}' &`: `n2 {POST /v1/acquire {"holder":"#'$"} false true}`,
-		"curl -sSL --noproxy '*' http://127.0.0.1:8001/v1/release \\\n  -d {}":   "n1 {POST /v1/release {} true false}",
-		`curl "127.0.0.1:8100/v1/leases/a/b?consistency=stale"`:                  "leader {GET /v1/leases/a/b?consistency=stale  true false}",
-		"curl -X POST 127.0.0.1:8005/v1/timeout":                                 "n5 {POST /v1/timeout  false false}",
+		`curl -sS localhost:8100/nodes/n2/v1/acquire -d '{"holder":"#'\''$"}' &`: `n2 {POST /v1/acquire {"holder":"#'$"} false}`,
+		"curl -sSL --noproxy '*' http://127.0.0.1:8001/v1/release \\\n  -d {}":   "n1 {POST /v1/release {} true}",
+		`curl "127.0.0.1:8100/v1/leases/a/b?consistency=stale"`:                  "leader {GET /v1/leases/a/b?consistency=stale  true}",
+		"curl -X POST 127.0.0.1:8005/v1/timeout":                                 "n5 {POST /v1/timeout  false}",
 	} {
 		if got, err := read(t, text); got != want || err != nil {
 			t.Errorf("%s\ngot %q and the error %v, want %q", text, got, err, want)
@@ -73,25 +75,25 @@ func TestReadCommands_IgnoresHowAnEditorSavesTheFile(t *testing.T) {
 
 func TestReadCommands_NamesTheLineAndTheCause(t *testing.T) {
 	for line, want := range map[string]string{
-		"timeout n6":                         `"n6" is not a node`,
-		"limit n1 n2":                        `"n2" is not a log index`,
-		"pause n1 5":                         `"5" is not a node`,
-		"restart --no-manual":                `"--no-manual" is not a node`,
-		"make wipe":                          `cannot replay "wipe"`,
-		"rm -r data":                         `cannot replay "rm"`,
-		"timeout $(echo n1)":                 "no shell runs this file",
-		"heal; heal":                         "must be one command",
-		"heal && heal":                       "must be one command",
-		"sleep 5":                            `remove "sleep"`,
-		"leasehold acquire a":                "with curl",
-		"leasehold fault disk_full":          "only cut, entry_limit and heal",
-		"leasehold fault cut":                "select it with --server",
-		"leasehold fault cut --ca x":         `flag "--ca"`,
-		"curl example.org/v1/acquire":        "does not name one node",
-		"curl 127.0.0.1:8001/v1/control":     `requests to "/v1/control"`,
-		"curl 127.0.0.1:8001/v1/log -d @x":   "reads no other file",
-		"curl 127.0.0.1:8001/v1/log -d '{":   "is not closed",
-		"curl 127.0.0.1:8001/v1/log -d ‘{}’": "your editor",
+		"timeout n6":          `"n6" is not a node`,
+		"limit n1 n2":         `"n2" is not a log index`,
+		"pause n1 5":          `"5" is not a node`,
+		"restart --no-manual": `"--no-manual" is not a node`,
+		"make wipe":           `cannot replay "wipe"`,
+		"rm -r data":          `cannot replay "rm"`,
+		"timeout $(echo n1)":  "no shell runs this file",
+		"heal; heal":          "must be one command",
+		"heal && heal":        "must be one command",
+		"LEASEHOLD_SERVER=x leasehold fault heal": "with --server",
+		"leasehold acquire a":                     "with curl",
+		"leasehold fault disk_full":               "only cut, entry_limit and heal",
+		"leasehold fault cut":                     "select it with --server",
+		"leasehold fault cut --ca x":              `flag "--ca"`,
+		"curl example.org/v1/acquire":             "does not name one node",
+		"curl 127.0.0.1:8001/v1/control":          `requests to "/v1/control"`,
+		"curl 127.0.0.1:8001/v1/log -d @x":        "reads no other file",
+		"curl 127.0.0.1:8001/v1/log -d '{":        "is not closed",
+		"curl 127.0.0.1:8001/v1/log -d ‘{}’":      "your editor",
 	} {
 		_, err := read(t, "heal\r\n\r\n"+line)
 		if err == nil || !strings.HasPrefix(err.Error(), "line 3: ") || !strings.Contains(err.Error(), want) {

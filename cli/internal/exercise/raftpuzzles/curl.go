@@ -23,8 +23,8 @@ var (
 	allowedPath = regexp.MustCompile(`^/v1/(acquire|renew|release|timeout|compact|status|log|cluster|leases(/[\w/-][\w./:~-]*)?)(\?[\w=&./%-]*)?$`)
 )
 
-func parseCurl(args []string, background bool) (*command, error) {
-	r := &request{background: background}
+func parseCurl(args []string) (*command, error) {
+	r := new(request)
 	var url string
 	for ; len(args) > 0; args = args[1:] {
 		arg := args[0]

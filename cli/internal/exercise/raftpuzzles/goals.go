@@ -41,13 +41,14 @@ func unknownButGranted(h history) (bool, string) {
 	if len(h.wins()) == 0 {
 		report += " " + noElection
 	}
-	for _, a := range now.unknown {
-		isGrant := func(l wire.Lease) bool { return l.Name == a.Name && l.Holder == a.Holder }
+	for _, e := range now.unknown {
+		isGrant := func(l wire.Lease) bool { return l.RequestID == e.problem.RequestID }
 		if i := slices.IndexFunc(now.leases, isGrant); i >= 0 {
-			return true, fmt.Sprintf("%q was told 504 outcome_unknown, and holds %q with token %d.", a.Holder, a.Name, now.leases[i].Token)
+			l := now.leases[i]
+			return true, fmt.Sprintf("%q was told 504 outcome_unknown, and holds %q with token %d.", l.Holder, l.Name, l.Token)
 		}
-		report = fmt.Sprintf("%q was told 504 outcome_unknown, but does not hold %q in the end. The committed entries end at index %d.",
-			a.Holder, a.Name, len(now.committed))
+		report = fmt.Sprintf("The acquire of line %d got 504 outcome_unknown, but that request holds no lease in the end. "+
+			"The committed entries end at index %d: its entry is not among them, or was refused, or its lease has ended.", e.line, len(now.committed))
 	}
 	return false, report
 }

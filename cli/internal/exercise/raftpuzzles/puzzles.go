@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"leasehold/cli/internal/exercise"
 )
@@ -51,7 +50,7 @@ var puzzles = []puzzle{
 		atEnd: true,
 		hint: "A leader responds with 504 if it cannot commit an entry in time, but it keeps the entry. " +
 			"Let the entry reach a majority after the response, before another leader overwrites it.",
-		question: "Which rule keeps a later leader from undoing this grant, although no client was told of it?",
+		question: "Which rule keeps a later leader from undoing this grant?",
 	},
 	{
 		name:  "three-terms",
@@ -86,7 +85,7 @@ func stages() (all []exercise.Stage) {
 			Name:  p.name,
 			About: p.about,
 			Check: func(ctx context.Context, job *exercise.Job) error { return p.check(ctx, job, file) },
-			Limit: maxCommands * 6 * time.Second,
+			Limit: maxCommands * 2 * responseTimeout,
 		})
 	}
 	return all

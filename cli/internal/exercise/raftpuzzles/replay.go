@@ -22,12 +22,16 @@ import (
 const (
 	// requestTimeout is about how long a leader tries to commit a request before it responds with 504.
 	requestTimeout = 2 * time.Second
+	// responseTimeout is how long the next command waits for a response. Only a request that is queued for a
+	// lease, or was sent to a paused node, takes longer.
+	responseTimeout = 3 * requestTimeout
 	// patience bounds each wait for the nodes.
 	patience = 30 * time.Second
 )
 
 // replay is a new cluster in manual mode. It runs the student's commands through "leasehold cluster", so
-// that they mean exactly what they meant when the student typed them.
+// that they mean exactly what they meant when the student typed them. Such nodes outlive a check that is killed with
+// SIGKILL.
 //
 // One goroutine owns a replay. Each client request has another goroutine, which only fills in its exchange.
 type replay struct {
@@ -48,7 +52,8 @@ type replay struct {
 type exchange struct {
 	command
 	done    chan struct{}
-	outcome string // such as "504 outcome_unknown"
+	outcome string // such as "200 OK"
+	problem wire.Problem
 }
 
 func startReplay(ctx context.Context, job *exercise.Job) (r *replay, err error) {
@@ -124,12 +129,11 @@ func (r *replay) begin(c command) error {
 		e := &exchange{command: c, done: make(chan struct{})}
 		r.pending = append(r.pending, e)
 		go r.send(e, address)
-		if c.request.background {
-			return nil
+		select {
+		case <-e.done:
+		case <-time.After(responseTimeout):
 		}
-		return r.await(e)
-	case c.args == nil:
-		return r.await(r.pending...)
+		return nil
 	case c.args[0] == "fault":
 		c.args = slices.Concat(c.args[:2], []string{"--server", address}, c.args[2:])
 	}
@@ -182,29 +186,14 @@ func (r *replay) send(e *exchange, address string) {
 	}
 	defer resp.Body.Close()
 	e.outcome = resp.Status
-	var problem wire.Problem
-	if resp.StatusCode >= 400 && json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&problem) == nil {
-		e.outcome = fmt.Sprintf("%d %s: %s", resp.StatusCode, problem.Code, problem.Detail)
+	if resp.StatusCode >= 400 && json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&e.problem) == nil {
+		e.outcome = fmt.Sprintf("%d %s: %s", resp.StatusCode, e.problem.Code, e.problem.Detail)
 	}
-}
-
-// await waits for the responses to requests.
-func (r *replay) await(exchanges ...*exchange) error {
-	ctx, cancel := context.WithTimeout(r.ctx, patience)
-	defer cancel()
-	for _, e := range exchanges {
-		select {
-		case <-e.done:
-		case <-ctx.Done():
-			return refusal(fmt.Sprintf("the request of line %d got no response within %v; to continue without a response, end that line with &", e.line, patience))
-		}
-	}
-	return nil
 }
 
 // noteResponses adds the responses that have arrived to the story, and returns the acquires among
 // them whose outcome is unknown.
-func (r *replay) noteResponses() (unknown []wire.AcquireRequest) {
+func (r *replay) noteResponses() (unknown []*exchange) {
 	r.pending = slices.DeleteFunc(r.pending, func(e *exchange) bool {
 		select {
 		case <-e.done:
@@ -212,10 +201,8 @@ func (r *replay) noteResponses() (unknown []wire.AcquireRequest) {
 			return false
 		}
 		r.lines = append(r.lines, fmt.Sprintf("    the request of line %d got %s", e.line, e.outcome))
-		isUnknown := strings.HasPrefix(e.request.path, "/v1/acquire") && strings.HasPrefix(e.outcome, "504 outcome_unknown")
-		var acquire wire.AcquireRequest
-		if isUnknown && json.Unmarshal([]byte(e.request.body), &acquire) == nil {
-			unknown = append(unknown, acquire)
+		if strings.HasPrefix(e.request.path, "/v1/acquire") && e.problem.Code == "outcome_unknown" {
+			unknown = append(unknown, e)
 		}
 		return true
 	})

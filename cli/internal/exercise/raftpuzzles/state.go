@@ -15,9 +15,9 @@ type history []state
 // state is what the nodes and the clients know while no message is in flight.
 type state struct {
 	nodes     [nodeCount]node
-	committed []uint64              // the terms of the entries that any node has known to be committed
-	leases    []wire.Lease          // the leases that the committed entries leave
-	unknown   []wire.AcquireRequest // the acquires that got the response outcome_unknown
+	committed []uint64     // the terms of the entries that any node has known to be committed
+	leases    []wire.Lease // the leases that the committed entries leave
+	unknown   []*exchange  // the acquires that got the response outcome_unknown
 }
 
 // node is the state of one node. A node that is down keeps the state in which it was last seen.

@@ -7,12 +7,12 @@ import (
 	"unicode"
 )
 
-// splitWords splits a line into words as a POSIX shell does, and reports whether the line ends with &.
-// It understands quotes, backslashes and comments, and refuses all other syntax of a shell.
-func splitWords(line string) (words []string, background bool, err error) {
+// splitWords splits a line into words as a POSIX shell does. It understands quotes, backslashes and
+// comments, ignores a final &, and refuses all other syntax of a shell.
+func splitWords(line string) (words []string, err error) {
 	var word strings.Builder
 	var quote rune // the quote that is open, or 0
-	inWord, escaped := false, false
+	var inWord, escaped, ended bool
 	endWord := func() {
 		if inWord {
 			words = append(words, word.String())
@@ -32,29 +32,29 @@ func splitWords(line string) (words []string, background bool, err error) {
 		case r == '\\':
 			escaped, inWord = true, true
 		case r == '$' || r == '`':
-			return nil, false, fmt.Errorf("no shell runs this file, so write the value instead of %q", r)
+			return nil, fmt.Errorf("no shell runs this file, so write the value instead of %q", r)
 		case quote == '"':
 			word.WriteRune(r)
 		case unicode.IsSpace(r):
 			endWord()
 		case r == '#' && !inWord:
-			return words, background, nil
-		case background || strings.ContainsRune(";|<>()", r):
-			return nil, false, errors.New("no shell runs this file, so a line must be one command without pipes or redirections")
+			return words, nil
+		case ended || strings.ContainsRune(";|<>()", r):
+			return nil, errors.New("no shell runs this file, so a line must be one command without pipes or redirections")
 		case r == '&':
-			background = true
+			ended = true
 		case r == '\'' || r == '"':
 			quote, inWord = r, true
 		case strings.ContainsRune("‘’“”–—", r):
-			return nil, false, fmt.Errorf("your editor has replaced a plain quote or dash with %q; change it back", r)
+			return nil, fmt.Errorf("your editor has replaced a plain quote or dash with %q; change it back", r)
 		default:
 			word.WriteRune(r)
 			inWord = true
 		}
 	}
 	if quote != 0 {
-		return nil, false, fmt.Errorf("the quote %c is not closed", quote)
+		return nil, fmt.Errorf("the quote %c is not closed", quote)
 	}
 	endWord()
-	return words, background, nil
+	return words, nil
 }
