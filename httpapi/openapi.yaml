@@ -2117,6 +2117,7 @@ components:
         lab: {type: boolean, description: 'True if the node was started with `--lab`, which enables fault injection.'}
         control: {type: boolean, description: 'True if the node was started with `--lab-control`, which enables `POST /v1/control`.'}
         manual: {type: boolean, description: 'True if the node was started with `--lab-manual`, and absent otherwise.'}
+        cluster_command: {type: string, description: 'What the user types to control the local cluster of this node, such as `scripts/cluster.sh` or `LEASEHOLD_CLUSTER_DIR=/tmp/lab leasehold cluster`. Absent if that command did not start the node.'}
         faults: {type: array, items: {$ref: '#/components/schemas/Fault'}, description: 'The active faults, in lab mode.'}
         waiting: {type: string, description: One sentence that says what a starting node is waiting for.}
         keys: {type: string, description: "The first 8 hexadecimal digits of the SHA-256 hash of the node's key file, which should be the same on every node."}

@@ -24,18 +24,38 @@ func TestInstalledProgram_RunsAndBreaksAClusterAlone(t *testing.T) {
 
 	// The other commands find the cluster's ports without any variable.
 	leasehold("acquire --holder bob --ttl 1h jobs/weekly").expect(t, 0)
-	c.send(t, "n1", "GET", "/v1/status", "").expect(t, 200, `"control":true`)
+	c.send(t, "n1", "GET", "/v1/status", "").expect(t, 200, `"control":true`, `"cluster_command":"leasehold cluster"`)
 	leasehold("cluster kill leader").expect(t, 0, "start it again with: leasehold cluster start n")
 	leasehold("get jobs/weekly").expect(t, 0, "bob")
 	leasehold("cluster start").expect(t, 0, " leads at ")
 
 	c.control(t, "n1", "kill", "n2").expect(t, 200, `"state":"dead"`)
 	c.control(t, "n1", "start", "n2").expect(t, 200, `"state":"running"`)
+	c.send(t, "n2", "GET", "/v1/status", "").expect(t, 200, `"cluster_command":"leasehold cluster"`)
 	leasehold("cluster logs n2").expect(t, 0, "serving")
 	leasehold("cluster nosuch").expect(t, 2, "to list the commands: leasehold cluster help")
 	leasehold("cluster stop").expect(t, 0, "stopped n1 n2 n3 n4 n5")
 	leasehold("cluster wipe").expect(t, 0)
 	c.holdsOnly(t)
+}
+
+func TestCluster_NodesReportTheCommandThatStartedTheCluster(t *testing.T) {
+	c := newCluster(t)
+	expect := func(node, command string) {
+		t.Helper()
+		got := c.status(t, node).ClusterCommand
+		if !strings.HasPrefix(got, "LEASEHOLD_CLUSTER_DIR=/") || !strings.HasSuffix(got, "/cluster "+command) {
+			t.Errorf("%s reports the command %q, want the directory and %q", node, got, command)
+		}
+	}
+	c.do(t, "start").expect(t, 0)
+	c.run(t, program, "cluster", "add").expect(t, 0)
+	expect("n4", "scripts/cluster.sh")
+	c.control(t, "n4", "manual", "n4").expect(t, 200)
+	c.awaitMode(t, true)
+	expect("n1", "scripts/cluster.sh")
+	c.run(t, program, "cluster", "restart").expect(t, 0)
+	expect("n1", "leasehold cluster")
 }
 
 func TestCluster_ActsOnSeveralNodes(t *testing.T) {

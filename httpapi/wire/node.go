@@ -32,6 +32,9 @@ type Status struct {
 	Manual            bool         `json:"manual,omitempty"` // whether the node is in manual mode
 	Faults            []Fault      `json:"faults,omitempty"` // the active faults
 	Waiting           string       `json:"waiting,omitempty"`
+	// ClusterCommand is what the user types to control the node's local cluster, such as
+	// "scripts/cluster.sh". It is empty unless that command has started the node.
+	ClusterCommand string `json:"cluster_command,omitempty"`
 	// Keys is the first 8 hex digits of the key file's SHA-256 hash. It is empty if the node
 	// requires no API key.
 	Keys string `json:"keys,omitempty"`

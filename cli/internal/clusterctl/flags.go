@@ -67,13 +67,15 @@ func (f flagList) allowsLab() bool {
 // cluster turns it off, so that an election is slow enough to watch and follows the Raft paper.
 const fastFailover = "fast-failover"
 
-// settings says how a node is started. The file NODE.flags holds the four values, each followed by a
-// zero byte. Stopping the cluster deletes the file, so that the next start begins with the defaults.
+// settings says how a node is started. The file NODE.flags holds the values, each followed by a zero
+// byte. Earlier versions write and read only the first four. Stopping the cluster deletes the file, so that
+// the next start begins with the defaults.
 type settings struct {
 	workDir      string // for relative paths in the flags
 	binary       string
 	fastFailover bool
 	flags        flagList // the flags of LEASEHOLD_SERVE_FLAGS, except --fast-failover
+	command      string   // the value of CommandVariable
 }
 
 func (d *directory) loadSettings(node string) (settings, bool) {
@@ -82,11 +84,12 @@ func (d *directory) loadSettings(node string) (settings, bool) {
 	if len(v) < 5 {
 		return settings{}, false
 	}
-	return settings{workDir: v[0], binary: v[1], fastFailover: v[2] == "true", flags: strings.Fields(v[3])}, true
+	return settings{workDir: v[0], binary: v[1], fastFailover: v[2] == "true", flags: strings.Fields(v[3]), command: v[4]}, true
 }
 
 func (d *directory) saveSettings(node string, s settings) error {
-	return d.write(node+".flags", strings.Join([]string{s.workDir, s.binary, strconv.FormatBool(s.fastFailover), s.flags.String(), ""}, "\x00"))
+	values := []string{s.workDir, s.binary, strconv.FormatBool(s.fastFailover), s.flags.String(), s.command}
+	return d.write(node+".flags", strings.Join(values, "\x00")+"\x00")
 }
 
 // sharedSettings returns the settings of the first node whose flags another node can use too.
@@ -118,7 +121,7 @@ func (c *cluster) chooseSettings(node string, procs processSet) settings {
 			s, _ = c.sharedSettings()
 		}
 	}
-	s.binary = c.binary
+	s.binary, s.command = c.binary, c.clusterCommand(procs)
 	if !exists(s.workDir) {
 		s.workDir, _ = os.Getwd() // if it is unknown, the node inherits it
 	}
@@ -128,6 +131,22 @@ func (c *cluster) chooseSettings(node string, procs processSet) settings {
 		s.fastFailover = len(procs.withFastFailover()) > 0
 	}
 	return s
+}
+
+// clusterCommand returns what the user has typed to start the cluster, without the arguments. procs holds
+// the nodes that were live before this command.
+func (c *cluster) clusterCommand(procs processSet) string {
+	if len(procs) > 0 || c.Getenv(callerVariable) != "" {
+		for _, node := range c.nodes {
+			if s, _ := c.loadSettings(node); s.command != "" {
+				return s.command
+			}
+		}
+	}
+	if c.Getenv(directoryVariable) == "" {
+		return c.name()
+	}
+	return strings.TrimSpace(c.command("", directoryVariable, c.dir)) // the directory records the base port
 }
 
 // serveFlags returns the flags for these settings. The user's flags come last, so that they prevail.

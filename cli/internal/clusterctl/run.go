@@ -28,6 +28,10 @@ const (
 	flagsVariable     = "LEASEHOLD_SERVE_FLAGS"
 )
 
+// CommandVariable tells a node what the user types to run this command for its cluster. The node reports
+// the value in its status. Unlike a flag, a variable does not disturb an older version.
+const CommandVariable = "LEASEHOLD_CLUSTER_COMMAND"
+
 // These first arguments are not meant for users.
 const (
 	// executableOption prints the path of this program. A wrapper uses it to find out whether a program

@@ -258,6 +258,7 @@ func (c *cluster) launch(node string, procs processSet, split partition) error {
 	args := localcluster.ServeArgs(localcluster.Member{ID: node, Address: c.address(node)}, c.path(node), members)
 	cmd := c.detached(c.binary, append(args, flags...)...)
 	cmd.Dir = s.workDir
+	cmd.Env = append(cmd.Env, CommandVariable+"="+s.command)
 
 	host, _ := os.Hostname()
 	if err := c.write(".cluster.host", host+"\n"); err != nil {
