@@ -68,6 +68,7 @@
 // guard dies, the kernel kills the command and the monitor kills the rest of the job. Processes
 // that the command started can therefore survive only if both helpers are killed.
 //
-// On other systems the helpers can reach only a process group. There the command runs in a separate
-// group, which the guard leads and which is given control of the terminal (see group_other.go).
+// On other systems the command runs in a separate process group, which the guard leads and which is
+// given control of the terminal. That group ignores Control-Z, and exec forwards the signals that its
+// own group receives. group_other.go explains how the helpers find processes that leave the group.
 package supervise

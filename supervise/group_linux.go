@@ -25,8 +25,14 @@ func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 // ownProgram is this program, also after its file has been replaced.
 func ownProgram() (string, error) { return "/proc/self/exe", nil }
 
-// guardAttributes: where the monitor is, so that the command begins there.
-func guardAttributes() *syscall.SysProcAttr { return nil }
+// adoptCommand has nothing to do, because the command remains a descendant of the helpers.
+func adoptCommand(int) {}
+
+// sharesGroup says whether a signal to the process group of exec also reaches the command.
+const sharesGroup = true
+
+// prepareGuard leaves the guard in the monitor's group, so that the command begins there.
+func prepareGuard() *syscall.SysProcAttr { return nil }
 
 // resumeChildren continues the children of a process.
 func resumeChildren(parent int) {
@@ -48,8 +54,8 @@ func ownGroup() group {
 // stops a group at a Control-Z only if it has one.
 func (g *guard) leaveGroup() { _, _ = unix.Setsid() }
 
-// processes lists the live processes of the job.
-func (g *guard) processes() (live []process) {
+// members lists the live processes of the job.
+func (g *guard) members() (live []process) {
 	for _, pid := range proctree.Descendants(os.Getpid()) {
 		if name, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); err == nil && !proctree.Exiting(pid) {
 			live = append(live, process{pid, strings.TrimSuffix(string(name), "\n")})

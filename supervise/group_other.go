@@ -10,7 +10,31 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	system "leasehold/internal/process"
 )
+
+// These systems cannot adopt orphans. The guard therefore leads a process group that contains the command,
+// and each helper scans the process table for descendants that have left that group. Only macOS has such
+// a table. A process of the job is in one of these states:
+//
+//	state       meaning                                        who finds it
+//	grouped     it is in the guard's group                     a signal to that group
+//	connected   its parent or the founder of its group is      the next scan
+//	            known to belong to the job
+//	known       the last scan has found it                     every later scan
+//	escaped     it left the group and lost its parent          nobody
+//	            between two scans
+//
+// These events can race:
+//
+//   - A signal of ours ends the parent of a connected process. The helpers scan before each signal.
+//   - The command leaves the group, and then it exits or the guard is killed. The guard knows the command
+//     from its start, and exec passes the command's process ID on to the monitor.
+//   - The guard dies by its own KILL to the group. It sends that signal last, and the monitor then kills
+//     and scans until nothing is left. Only the monitor reports that the job is gone.
+//   - Exec is killed, so both helpers kill the job, and the monitor may kill the guard first. Each helper
+//     has its own scans for that reason.
 
 // The requests for the settings of a terminal.
 const getSettings, setSettings = unix.TIOCGETA, unix.TIOCSETA
@@ -19,15 +43,31 @@ const getSettings, setSettings = unix.TIOCGETA, unix.TIOCSETA
 // command when leasehold was killed.
 func dieWithParent(*syscall.SysProcAttr) {}
 
-// Nor does anything adopt orphans or tell children. There a process group is all that can
-// be reached. So the guard leads one, in which the command is, too.
+// sharesGroup says whether a signal to the process group of exec also reaches the command.
+const sharesGroup = false
 
-func adoptOrphans() {}
+// scanPeriod is the longest time between two scans.
+const scanPeriod = 200 * time.Millisecond
 
-// guardAttributes: a group of its own. It must be in the foreground of the terminal if this
-// process is, or the command would be stopped when it reads.
-func guardAttributes() *syscall.SysProcAttr {
+// family holds the processes of the job. A helper process has only one job.
+var family system.Family
+
+func adoptOrphans() {
+	go func() {
+		for range time.Tick(scanPeriod) {
+			family.Scan()
+		}
+	}()
+}
+
+func adoptCommand(pid int) { family.Add(pid) }
+
+// prepareGuard gives the guard a group of its own. That group must be in the foreground of the terminal
+// if this process is, or the command would be stopped when it reads. Control-Z would then stop only that
+// group, which the shell would not notice, so the guard and the command inherit an ignored TSTP.
+func prepareGuard() *syscall.SysProcAttr {
 	const stdin = 0
+	signal.Ignore(syscall.SIGTSTP)
 	foreground, err := unix.IoctlGetInt(stdin, unix.TIOCGPGRP)
 	return &syscall.SysProcAttr{Setpgid: true, Foreground: err == nil && foreground == unix.Getpgrp(), Ctty: stdin}
 }
@@ -53,10 +93,18 @@ func ownGroup() group { return group{} }
 
 func (g *guard) leaveGroup() {}
 
-// waitForOrphans returns when the guard is the last process of its group.
+// members lists the live processes of the job.
+func (g *guard) members() (live []process) {
+	for _, p := range family.Scan() {
+		live = append(live, process{p.PID, p.Name})
+	}
+	return live
+}
+
+// waitForOrphans returns when the guard is the last process of the job.
 func (g *guard) waitForOrphans() {
-	for len(g.processes()) > 0 {
-		time.Sleep(10 * time.Millisecond)
+	for len(family.Scan()) > 0 {
+		time.Sleep(scanPeriod / 10)
 	}
 }
 
@@ -65,28 +113,39 @@ func awaitDelivery() {}
 
 // signalGroup sends a signal to the group, and to the command if it has left it.
 func (g *guard) signalGroup(sig syscall.Signal) {
-	_ = syscall.Kill(0, sig)
-	if closed(g.ended) {
-		return // the command's process ID may now belong to an unrelated process
-	}
-	if group, err := syscall.Getpgid(g.command.Process.Pid); err == nil && group != syscall.Getpgrp() {
-		_ = g.command.Process.Signal(sig)
-	}
+	// After the command's end, its process ID may belong to another process.
+	signalGroupAnd(sig, func(pid int) bool { return pid == g.command.Process.Pid && !closed(g.ended) })
 }
 
-func (g *guard) signalAll(sig syscall.Signal) { g.signalGroup(sig) }
+// signalAll sends a signal to every process, once.
+func (g *guard) signalAll(sig syscall.Signal) { signalGroupAnd(sig, func(int) bool { return true }) }
+
+// signalGroupAnd sends a signal to the group, and to the chosen processes of the job outside it.
+func signalGroupAnd(sig syscall.Signal, chosen func(pid int) bool) {
+	for _, p := range family.Scan() {
+		if p.Group != syscall.Getpgrp() && chosen(p.PID) {
+			_ = syscall.Kill(p.PID, sig)
+		}
+	}
+	_ = syscall.Kill(0, sig)
+}
 
 // dying: that the guard is no more is noticed when it is reaped.
 func dying(int) bool { return false }
 
-// killAll kills the group, the guard included. The monitor reports it.
-func (g *guard) killAll() (gone bool) { return syscall.Kill(0, syscall.SIGKILL) == nil }
+// killAll kills the job, and then the guard with its group. The monitor reports it.
+func (g *guard) killAll() (gone bool) {
+	family.Kill()
+	return syscall.Kill(0, syscall.SIGKILL) == nil
+}
 
-// killRemaining kills what is left of the group, and reports whether nothing is.
+// killRemaining kills what is left of the job, and reports whether nothing is.
 func killRemaining(group int) bool {
 	defer takeTerminalBack(group)
+	family.Add(group) // the guard may have died before the first scan
 	for begun := time.Now(); time.Since(begun) < deathTimeout; time.Sleep(time.Millisecond) {
-		if err := syscall.Kill(-group, syscall.SIGKILL); errors.Is(err, syscall.ESRCH) {
+		found := family.Kill()
+		if err := syscall.Kill(-group, syscall.SIGKILL); errors.Is(err, syscall.ESRCH) && !found {
 			return true
 		}
 	}

@@ -92,7 +92,8 @@ func (g *guard) start(command []string) *StartError {
 			err = g.startProcess("/bin/sh", append([]string{"--", g.command.Path}, command[1:]...))
 		}
 		if err == nil {
-			message{word: reportStarted}.send(g.reports) // before its end is
+			adoptCommand(g.command.Process.Pid)
+			message{word: reportStarted, number: int64(g.command.Process.Pid)}.send(g.reports) // before its end is
 		}
 		started <- err
 		if err == nil {
@@ -176,7 +177,7 @@ func (g *guard) handleOrders(orders <-chan message, deadline time.Duration, now 
 				}
 			case orderAll:
 				if sig == syscall.SIGTERM && closed(g.ended) {
-					message{word: reportLeft, text: describe(g.processes())}.send(g.reports)
+					message{word: reportLeft, text: describe(g.members())}.send(g.reports)
 				}
 				g.signalAll(sig)
 			}

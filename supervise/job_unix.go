@@ -177,6 +177,9 @@ func (j *job) killRemaining() {
 // record updates the state of the job by a report.
 func (j *job) record(report message) {
 	switch report.word {
+	case reportStarted:
+		report.offer(j.questions)
+		return
 	case reportLate:
 		j.late = true
 	case reportGone:

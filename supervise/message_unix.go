@@ -32,7 +32,7 @@ const (
 
 	// Reports of the guard.
 	reportStarting = "starting" // the command may run from now on; number is the guard's process
-	reportStarted  = "started"
+	reportStarted  = "started"  // number is the command's process; exec passes this report on to the monitor
 	reportFailed   = "failed"   // the command cannot be run: exit code and why
 	reportLate     = "late"     // the time has come, all is being killed
 	reportEnded    = "ended"    // the command has ended: its wait status

@@ -37,7 +37,7 @@ func Monitor(signals *Signals, args []string) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	guard.SysProcAttr = guardAttributes()
+	guard.SysProcAttr = prepareGuard()
 	if err := guard.Start(); err != nil {
 		return Status{}, err
 	}
@@ -71,7 +71,9 @@ func (m *monitor) answer(questions <-chan message, reports *os.File, ended <-cha
 			if !more {
 				return
 			}
-			if !m.receives(syscall.Signal(question.number)) {
+			if question.word == reportStarted {
+				adoptCommand(int(question.number))
+			} else if !sharesGroup || !m.receives(syscall.Signal(question.number)) {
 				message{word: reportAlone, number: question.number}.send(reports)
 			}
 		case <-ended:

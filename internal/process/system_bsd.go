@@ -8,3 +8,5 @@ import "errors"
 func Find(int) (Info, bool) { return Info{}, false }
 
 func allPIDs() ([]int, error) { return nil, errors.ErrUnsupported }
+
+func table() []Member { return nil }

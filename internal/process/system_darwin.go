@@ -39,3 +39,14 @@ func allPIDs() (pids []int, err error) {
 	}
 	return pids, err
 }
+
+// table lists the live processes of all users.
+func table() (live []Member) {
+	procs, _ := unix.SysctlKinfoProcSlice("kern.proc.all")
+	for _, p := range procs {
+		if p.Proc.P_stat != stateZombie {
+			live = append(live, Member{int(p.Proc.P_pid), int(p.Eproc.Ppid), int(p.Eproc.Pgid), unix.ByteSliceToString(p.Proc.P_comm[:])})
+		}
+	}
+	return live
+}

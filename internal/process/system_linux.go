@@ -2,6 +2,7 @@ package process
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -39,4 +40,18 @@ func allPIDs() (pids []int, err error) {
 		}
 	}
 	return pids, err
+}
+
+// table lists the live processes of all users. Linux needs no Family, but this lets it be tested there.
+func table() (live []Member) {
+	pids, _ := allPIDs()
+	for _, pid := range pids {
+		stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+		p, state, end := Member{PID: pid}, "", bytes.LastIndexByte(stat, ')')
+		if _, err := fmt.Sscan(string(stat[end+1:]), &state, &p.Parent, &p.Group); err == nil && state != "Z" {
+			p.Name = string(stat[bytes.IndexByte(stat, '(')+1 : end])
+			live = append(live, p)
+		}
+	}
+	return live
 }

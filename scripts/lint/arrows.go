@@ -87,7 +87,7 @@ var arrows = map[string][]string{
 	"cli/internal/stopwatch": {"client", "cluster"},
 
 	// These packages run the child process of exec and elect.
-	"supervise":          {"client", "supervise/quit", "supervise/proctree"},
+	"supervise":          {"client", "internal/process", "supervise/quit", "supervise/proctree"},
 	"supervise/quit":     {},
 	"supervise/proctree": {},
 	"cli/quit":           {"supervise/quit"}, // deprecated
