@@ -198,6 +198,9 @@ func TestOpen_OpenSSL(t *testing.T) {
 		}
 		t.Skip("NOT TESTED: certificates made by openssl, for there is no openssl here")
 	}
+	if version, _ := exec.Command("openssl", "version").Output(); strings.HasPrefix(string(version), "LibreSSL") {
+		t.Skip("NOT TESTED: certificates made by openssl, because LibreSSL lacks -copy_extensions")
+	}
 	folder := t.TempDir()
 	run := func(script string) {
 		command := exec.Command("sh", "-e", "-c", "EC='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'\n"+script)

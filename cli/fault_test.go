@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -324,7 +325,9 @@ func TestFault_ClientHangsUp(t *testing.T) {
 		body := fmt.Sprintf(`{"name":"held","holder":"w%d","ttl_ms":60000,"wait_ms":600000}`, i)
 		say(fmt.Sprintf("POST /v1/acquire HTTP/1.1\r\nHost: n1\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
 		n.until(t, "the request waits", func() bool { return x.status(leader).Waiters == 1 })
-		say("GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n") // which nobody reads while the other waits
+		if runtime.GOOS == "linux" { // other systems do not detect a disconnect behind unread bytes
+			say("GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n") // which nobody reads while the other waits
+		}
 		c.Close()
 		n.until(t, "the waiter is gone", func() bool { return x.status(leader).Waiters == 0 })
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -27,6 +28,9 @@ type talk struct {
 
 func startTalk(t *testing.T, env []string, name string, args ...string) *talk {
 	t.Helper()
+	if runtime.GOOS != "linux" && strings.Contains(strings.Join(args, " "), "lease.sh") {
+		t.Skip("SKIPPED: docs/clients/lease.sh is not tested, because it needs the /proc of Linux")
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	t.Cleanup(cancel)
 	c := &talk{Cmd: exec.CommandContext(ctx, name, args...), lines: make(chan string, 100)}
@@ -156,9 +160,6 @@ func inPython(t *testing.T, script string, servers ...string) *talk {
 // inBash starts docs/clients/lease.sh. What it says on stderr is among its lines.
 func inBash(t *testing.T, servers string, args ...string) *talk {
 	t.Helper()
-	if _, err := os.Stat("/proc/uptime"); err != nil {
-		t.Skip("SKIPPED: docs/clients/lease.sh is not tested, for it needs the /proc of Linux")
-	}
 	args = append([]string{"-c", `exec ../docs/clients/lease.sh "$@" 2>&1`, "sh"}, args...)
 	return startTalk(t, []string{serversVariable + "=" + servers}, "sh", args...)
 }

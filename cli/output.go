@@ -37,7 +37,7 @@ func (p *program) dataOutput() io.Writer {
 }
 
 // exitOnClosedPipe makes a long-running command end as soon as the reader of its output closes the
-// pipe, instead of at its next write.
+// pipe, instead of at its next write. That works only on Linux.
 func (p *program) exitOnClosedPipe() {
 	if o, ok := p.rawStdout.(*ownStdout); ok {
 		go func() {

@@ -173,12 +173,10 @@ var damagedLogs = []damage{
 	{"garbage in the items of a used page", inUsedPage(16, 64), "raft.db is damaged"},
 	{"garbage in the keys and values of a used page", inUsedPage(500, 64), "raft.db is damaged"},
 	{"one wrong byte in a value", inUsedPage(500, 1), "raft.db is damaged"},
-	{"first page zeroed", edit("raft.db", func(b []byte) []byte { return append(make([]byte, 4096), b[4096:]...) }), "raft.db is damaged"},
-	{"second page zeroed", edit("raft.db", func(b []byte) []byte {
-		return append(append(append([]byte(nil), b[:4096]...), make([]byte, 4096)...), b[8192:]...)
-	}), "raft.db is damaged"},
+	{"first page zeroed", edit("raft.db", func(b []byte) []byte { clear(b[:os.Getpagesize()]); return b }), "raft.db is damaged"},
+	{"second page zeroed", edit("raft.db", func(b []byte) []byte { clear(b[os.Getpagesize() : 2*os.Getpagesize()]); return b }), "raft.db is damaged"},
 	{"cut to half", edit("raft.db", half), "raft.db is damaged"},
-	{"cut to a page and a half", edit("raft.db", cut(6000)), "raft.db is damaged"},
+	{"cut to a page and a half", edit("raft.db", cut(os.Getpagesize()*3/2)), "raft.db is damaged"},
 	{"cut to 100 bytes", edit("raft.db", cut(100)), "raft.db is damaged"},
 	{"cut to nothing", edit("raft.db", cut(0)), "raft.db is damaged"},
 	{"all zeros", edit("raft.db", func(b []byte) []byte { return make([]byte, len(b)) }), "raft.db is damaged"},
