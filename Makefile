@@ -5,6 +5,9 @@ SEEDS ?= 2000
 LAST_RELEASE := ff365442
 SOLUTIONS := examples/exercises/solutions
 
+# Some tools drop the permission to execute when they unpack a ZIP file.
+$(shell [ -x scripts/cluster.sh ] || find scripts docs/clients httpapi -name '*.sh' -exec grep -l '^.!/' {} + | xargs chmod +x)
+
 # scripts/lint.sh reads these three variables.
 export GOFUMPT := go run mvdan.cc/gofumpt@v0.12.0
 export STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/cli/internal/clusterctl"
 	"leasehold/client"
 	"leasehold/cluster"
 	"leasehold/internal/plain"
@@ -172,9 +174,17 @@ func (p *program) report(err error) {
 	}
 }
 
-// hintServers explains what to do if the default servers are unavailable.
+// hintServers explains what to do if the default servers or the nodes of the local cluster are unavailable.
 func (p *program) hintServers(err error) {
-	if p.defaults != nil && errors.Is(err, client.ErrUnavailable) {
+	if !errors.Is(err, client.ErrUnavailable) {
+		return
+	}
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Status != 0 {
+		local := clusterctl.DefaultServers(p.env)
+		if local.RefusalAdvice != "" && slices.Contains(local.Addresses, withoutScheme(refusal.Server)) {
+			plain.Fprintf(p.stderr, "%s\n", local.RefusalAdvice)
+		}
+	} else if p.defaults != nil {
 		plain.Fprintf(p.stderr, "%s, or name other servers with --server or %s\n", p.defaults.Advice, serversVariable)
 	}
 }

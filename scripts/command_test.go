@@ -3,6 +3,7 @@ package scripts_test
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -157,5 +158,33 @@ func TestCluster_InterruptedStartDoesNotRestoreAHealedPartition(t *testing.T) {
 	c.do(t, "start").expect(t, 0)
 	await(t, "n2 to respond", func() bool { return c.running(t) == 3 })
 	c.expectCuts(t, "n2:")
-	c.run(t, "sh", "-c", "./cluster.sh logs n1 -f | grep -q serving").expect(t, 0)
+	if runtime.GOOS == "linux" { // elsewhere, only the next write notices the closed pipe
+		c.run(t, "sh", "-c", "./cluster.sh logs n1 -f | grep -q serving").expect(t, 0)
+	}
+}
+
+func TestCluster_HiddenFilesDoNotBreakANewNode(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.write(t, "n1/.notes", "n1/log/.DS_Store", "n1/snapshots/.DS_Store", "n1/snapshots/1-2-3/.DS_Store", "n2/snapshots/.DS_Store")
+	c.do(t, "replace", "n2").expect(t, 0)
+	c.write(t, "n3/snapshots/.backup/notes")
+	c.do(t, "stop").expect(t, 0)
+	c.do(t, "wipe").expect(t, 0)
+	c.holdsOnly(t, "n1/.notes", "n3/snapshots/.backup/notes")
+	c.do(t, "start").expect(t, 1, "nothing was started", "n3/snapshots/.backup")
+	c.loseData(t, "n3")
+	c.do(t, "start").expect(t, 0)
+}
+
+func TestCluster_StopsAPausedNodeOfAMovedDirectory(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "kill", "n1,n3").expect(t, 0)
+	c.do(t, "pause", "n2").expect(t, 0)
+	moved := c.folder + "-moved"
+	if err := os.Rename(c.folder, moved); err != nil {
+		t.Fatal(err)
+	}
+	c.run(t, "env", "LEASEHOLD_CLUSTER_DIR="+moved, "./cluster.sh", "stop").expect(t, 0, "stopped n2")
 }

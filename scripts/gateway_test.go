@@ -18,7 +18,7 @@ func (c *cluster) gatewayPID() int {
 	dir, _ := filepath.EvalSymlinks(filepath.Dir(c.folder))
 	all, _ := process.All()
 	for _, p := range all {
-		if slices.Equal(p.Args[1:], []string{"cluster", "--gateway", filepath.Join(dir, filepath.Base(c.folder))}) {
+		if len(p.Args) > 3 && slices.Equal(p.Args[1:4], []string{"cluster", "--gateway", filepath.Join(dir, filepath.Base(c.folder))}) {
 			return p.PID
 		}
 	}

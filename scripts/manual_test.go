@@ -68,6 +68,24 @@ func TestManual_CommandsDriveTheClusterAndNeverWaitForAnElection(t *testing.T) {
 	c.holdsOnly(t)
 }
 
+func TestManual_CommandsSayWhyTheClusterDoesNotServe(t *testing.T) {
+	c := newCluster(t)
+	get := func() result { return c.run(t, program, "get", "--timeout", "1s", "jobs/a") }
+	c.do(t, "start", "--manual").expect(t, 0)
+	c.do(t, "kill", "n1").expect(t, 0)
+	r := get()
+	r.expect(t, 125, `only "leasehold cluster timeout NODE" starts an election`, "leasehold cluster status")
+	if strings.Contains(r.text, "start them") {
+		t.Errorf("get advises starting nodes that have responded:\n%s", r.text)
+	}
+	c.do(t, "limit", "n3", "1").expect(t, 0)
+	for _, command := range []string{"start", "start", "status"} { // only the first starts a node
+		c.do(t, command).expect(t, 0, "n3 sends no entry above index 1", "scripts/cluster.sh heal")
+	}
+	c.do(t, "stop").expect(t, 0)
+	get().expect(t, 125, "start them with")
+}
+
 func TestManual_MembersCanChangeWhileThereIsALeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")

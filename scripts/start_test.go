@@ -3,6 +3,7 @@ package scripts_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -84,4 +85,54 @@ func (c *cluster) loseData(t *testing.T, nodes ...string) {
 			t.Fatal(err)
 		}
 	}
+}
+
+func TestStart_NoticesARebuiltProgram(t *testing.T) {
+	c := newCluster(t)
+	built := filepath.Join(t.TempDir(), "leasehold")
+	build := func(change string) {
+		c.run(t, "sh", "-c", `{ cat "$0"; echo "$2"; } >"$1.new" && chmod +x "$1.new" && mv "$1.new" "$1"`, program, built, change).expect(t, 0)
+	}
+	expectNoWarning := func(r result) {
+		t.Helper()
+		if r.code != 0 || strings.Contains(r.text, "differs") {
+			t.Errorf("got exit code %d, want 0 and no warning:\n%s", r.code, r.text)
+		}
+	}
+	c.env = append(c.env, "LEASEHOLD="+built)
+	build("first")
+	c.do(t, "start").expect(t, 0)
+	gateway := c.gatewayPID()
+	build("first")
+	expectNoWarning(c.do(t, "start"))
+	if got := c.gatewayPID(); got != gateway {
+		t.Errorf("the gateway is process %d, want the unchanged process %d", got, gateway)
+	}
+
+	build("second")
+	c.do(t, "start").expect(t, 0, "the program of n1 n2 n3 differs", "scripts/cluster.sh restart")
+	if got := c.gatewayPID(); got == gateway || got == 0 {
+		t.Errorf("the gateway is process %d, want a new process instead of %d", got, gateway)
+	}
+	c.do(t, "restart", "n2").expect(t, 0, "the program of n1 n3 differs")
+	c.do(t, "kill", "n3").expect(t, 0)
+	c.control(t, "n1", "start", "n3").expect(t, 200, "the program of n1 differs")
+	expectNoWarning(c.do(t, "restart"))
+}
+
+func TestStart_RefusesTLSBeforeItStartsAnything(t *testing.T) {
+	c := newCluster(t)
+	c.withFlags(t, "--tls-cert a --tls-key b --tls-ca c", "start").expect(t, 1, "cannot control nodes that use TLS")
+	c.holdsOnly(t)
+}
+
+func TestMake_RestoresThePermissionToExecute(t *testing.T) {
+	sh := shell{dir: t.TempDir(), env: []string{"MAKEFLAGS="}}
+	repository, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const unpack = `mkdir -p scripts docs/clients httpapi && cp "$0/Makefile" . && printf '#!/bin/sh\necho ran\n' >scripts/cluster.sh`
+	sh.run(t, "sh", "-c", unpack, repository).expect(t, 0)
+	sh.run(t, "make", "status").expect(t, 0, "ran")
 }

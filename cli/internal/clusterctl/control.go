@@ -141,6 +141,7 @@ func (c *cluster) relaunch(nodes nodeList, procs processSet) error {
 		}
 	}
 	c.unlock()
+	defer c.reportOldPrograms()
 	silent := nodes
 	c.await(15*time.Second, func() bool {
 		silent = silent.without(c.exited()...).where(func(node string) bool { return !c.probe(node, "/livez") })

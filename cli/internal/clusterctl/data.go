@@ -6,21 +6,23 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"leasehold/internal/plain"
 	"leasehold/internal/process"
 )
 
-// This file tells the files of a node from the files of the user, which are never deleted.
+// This file tells the files of a node from the files of the user, which are never deleted. Hidden files,
+// such as those that macOS leaves everywhere, are the exception: they would keep the directories that a node
+// has created from being deleted, and a new node would take those directories for damaged data.
 
 const snapshotDir = "snapshots/[0-9]*-[0-9]*-[0-9]*"
 
 // These patterns match what a node creates in its data directory, in the order of deletion. node.json is
 // last, because it identifies the other files as the node's data.
 var (
-	dataFiles = []string{snapshotDir + "/meta.json", snapshotDir + "/state.bin", "log/*-*.wal", "raft.db", ".raft.db-*", ".node.json-*", "node.json"}
-	dataDirs  = []string{snapshotDir, "snapshots", "log"}
+	dataFiles   = []string{snapshotDir + "/meta.json", snapshotDir + "/state.bin", "log/*-*.wal", "raft.db", ".raft.db-*", ".node.json-*", "node.json"}
+	hiddenFiles = []string{snapshotDir + "/.*", "snapshots/.*", "log/.*"}
+	dataDirs    = []string{snapshotDir, "snapshots", "log"}
 )
 
 // hasData reports whether the directory with the node's name contains the data of that node.
@@ -46,24 +48,26 @@ func ownFiles(node string) []string { return []string{node + ".log", node + ".pi
 // deleteNode deletes the files that the node and this command have written, each by name. A directory
 // that contains any other file is kept.
 func (d *directory) deleteNode(node string) {
+	patterns := hiddenFiles
 	if d.hasData(node) {
-		for _, pattern := range dataFiles {
-			d.deleteFiles(node + "/" + pattern)
-		}
-		for _, pattern := range dataDirs {
-			d.deleteEmptyDirs(node + "/" + pattern)
-		}
+		patterns = slices.Concat(hiddenFiles, dataFiles)
+	}
+	for _, pattern := range patterns {
+		d.deleteFiles(node + "/" + pattern)
+	}
+	for _, pattern := range dataDirs {
+		d.deleteEmptyDirs(node + "/" + pattern)
 	}
 	d.deleteFiles(ownFiles(node)...)
 	d.deleteEmptyDirs(node)
 }
 
-// foreignFiles returns the paths in a node's data directory that match one of the patterns, and that no
-// node creates. Hidden files, such as those that macOS leaves everywhere, do not count.
-func (d *directory) foreignFiles(node string, patterns ...string) (names []string) {
-	for _, pattern := range patterns {
+// foreignFiles returns the paths in a node's data directory that deleteNode keeps, and with which a new node
+// would not start. A node ignores the hidden files at the top of its directory.
+func (d *directory) foreignFiles(node string) (names []string) {
+	for _, pattern := range []string{"[^.]*", "log/*", "snapshots/*", snapshotDir + "/*"} {
 		for _, name := range d.glob(node + "/" + pattern) {
-			own := dataFiles
+			own := slices.Concat(hiddenFiles, dataFiles)
 			if info, err := os.Stat(d.path(name)); err == nil && info.IsDir() {
 				own = append(slices.Clone(dataDirs), "lost+found")
 			}
@@ -71,7 +75,7 @@ func (d *directory) foreignFiles(node string, patterns ...string) (names []strin
 				matches, _ := path.Match(node+"/"+pattern, name)
 				return matches
 			})
-			if !isOwn && !strings.Contains(name, "/.") {
+			if !isOwn {
 				names = append(names, name)
 			}
 		}

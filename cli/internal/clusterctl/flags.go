@@ -1,6 +1,7 @@
 package clusterctl
 
 import (
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"regexp"
@@ -76,6 +77,7 @@ type settings struct {
 	fastFailover bool
 	flags        flagList // the flags of LEASEHOLD_SERVE_FLAGS, except --fast-failover
 	command      string   // the value of CommandVariable
+	checksum     string   // of the binary when the node was started
 }
 
 func (d *directory) loadSettings(node string) (settings, bool) {
@@ -84,11 +86,12 @@ func (d *directory) loadSettings(node string) (settings, bool) {
 	if len(v) < 5 {
 		return settings{}, false
 	}
-	return settings{workDir: v[0], binary: v[1], fastFailover: v[2] == "true", flags: strings.Fields(v[3]), command: v[4]}, true
+	v = append(v, "")
+	return settings{workDir: v[0], binary: v[1], fastFailover: v[2] == "true", flags: strings.Fields(v[3]), command: v[4], checksum: v[5]}, true
 }
 
 func (d *directory) saveSettings(node string, s settings) error {
-	values := []string{s.workDir, s.binary, strconv.FormatBool(s.fastFailover), s.flags.String(), s.command}
+	values := []string{s.workDir, s.binary, strconv.FormatBool(s.fastFailover), s.flags.String(), s.command, s.checksum}
 	return d.write(node+".flags", strings.Join(values, "\x00")+"\x00")
 }
 
@@ -159,13 +162,8 @@ func (c *cluster) serveFlags(s settings) (flags flagList) {
 	}
 	if s.flags.allowsLab() {
 		flags = append(flags, "--lab")
-		// Windows runs a batch file through a shell, which would interpret its arguments.
-		control := c.wrapper
-		if control == "" || onWindows {
-			control = c.executable
-		}
-		if c.supports("lab-control") && isExecutable(control) {
-			flags = append(flags, "--lab-control", control)
+		if c.supports("lab-control") && isExecutable(c.executable) {
+			flags = append(flags, "--lab-control", c.executable)
 		}
 	}
 	return append(flags, s.flags...)
@@ -183,6 +181,24 @@ func (c *cluster) supports(flag string) bool {
 func isExecutable(path string) bool {
 	_, err := exec.LookPath(path)
 	return err == nil
+}
+
+// checksum identifies the content of a program. The version would not, because all edits share one.
+func checksum(program string) string {
+	content, _ := os.ReadFile(program) // starting the program reports any error
+	return strconv.FormatUint(uint64(crc32.ChecksumIEEE(content)), 16)
+}
+
+// reportOldPrograms names the live nodes that a restart would give another program, as after a rebuild.
+func (c *cluster) reportOldPrograms() {
+	current := checksum(c.binary)
+	old := c.processes().live().where(func(node string) bool {
+		s, _ := c.loadSettings(node)
+		return s.checksum != current
+	})
+	if len(old) > 0 {
+		c.notef("warning: the program of %s differs from the current %s; to run it on all nodes: %s", old, c.binary, c.command("restart"))
+	}
 }
 
 // runsWith reports whether starting a live node with the given flags would change nothing.

@@ -14,7 +14,7 @@ import (
 )
 
 // The gateway gives the web UI an address that survives the crash of any node. It has no files, so earlier
-// versions can still wipe the directory. Its command line names the directory and identifies its process.
+// versions can still wipe the directory. Its command line names the directory and the checksum of its program.
 //
 // Commands start and kill the gateway while they hold the lock, so there is at most one. The gateway also
 // exits by itself once no node has a pid file, which means that an earlier version has stopped the
@@ -26,7 +26,7 @@ func (d *directory) gatewayAddress() string { return process.Address(d.basePort 
 func findGatewayOf(matches func(dir string) bool) (p process.Info, found bool) {
 	all, _ := process.All()
 	for _, p := range all {
-		if len(p.Args) == 4 && p.Args[1] == "cluster" && p.Args[2] == gatewayOption && matches(p.Args[3]) {
+		if len(p.Args) == 5 && p.Args[1] == "cluster" && p.Args[2] == gatewayOption && matches(p.Args[3]) {
 			return p, true
 		}
 	}
@@ -49,10 +49,10 @@ func (c *cluster) describeGatewayAt(address string) string {
 	return fmt.Sprintf("the gateway of the cluster in %s; stop that cluster with: %s", dir, c.command("stop", directoryVariable, dir))
 }
 
-// startGateway starts the gateway unless it runs. The cluster works without a gateway, so a failure is
-// only reported.
+// startGateway starts the gateway unless it already runs this program. The cluster works without a
+// gateway, so a failure is only reported.
 func (c *cluster) startGateway() {
-	if p, found := c.findGateway(); found && !p.Paused {
+	if p, found := c.findGateway(); found && !p.Paused && p.Args[4] == checksum(c.executable) {
 		return
 	}
 	c.stopGateway()
@@ -71,7 +71,7 @@ func (c *cluster) launchGateway() error {
 	case listening(c.gatewayAddress()):
 		return failf("%s is in use by %s", c.gatewayAddress(), cmp.Or(c.describeGatewayAt(c.gatewayAddress()), "another program"))
 	}
-	cmd := c.detached(c.executable, "cluster", gatewayOption, c.dir)
+	cmd := c.detached(c.executable, "cluster", gatewayOption, c.dir, checksum(c.executable))
 	cmd.Dir = filepath.Dir(c.executable)       // so that the user can delete the working directory
 	cmd.Env = append(cmd.Env, "LEASEHOLD_CA=") // the variable is meant for another cluster
 	if err := cmd.Start(); err != nil {
@@ -90,7 +90,7 @@ func (d *directory) gatewayArgs() []string {
 	return []string{"gateway", "--server", strings.Join(d.addresses(d.nodes), ","), "--bind", d.gatewayAddress()}
 }
 
-// serveGateway runs in a process of its own. Its argument only identifies that process.
+// serveGateway runs in a process of its own. Its arguments only identify that process.
 func (c *cluster) serveGateway([]string) error {
 	if err := c.open(); err != nil {
 		return err

@@ -138,7 +138,6 @@ func (c *cluster) limit(args []string) error {
 		return failf("cannot limit %s: %s", node, reason(err))
 	}
 	c.reportLimits(node, c.settle()[node].Faults)
-	c.printf("a limit lasts until its sender stops, or until you run: %s", c.command("heal"))
 	return nil
 }
 
@@ -159,6 +158,9 @@ func (c *cluster) reportLimits(node string, active []wire.Fault) {
 	}
 	for _, index := range slices.Compact(slices.Sorted(maps.Values(limits))) {
 		c.printf("%s sends no entry above index %d to %s", node, index, c.nodes.where(func(peer string) bool { return limits[peer] == index }))
+	}
+	if len(limits) > 0 {
+		c.printf("a limit lasts until its sender stops, or until you run: %s", c.command("heal"))
 	}
 }
 

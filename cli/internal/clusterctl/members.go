@@ -52,7 +52,7 @@ func (c *cluster) replace(word string) error {
 	if err != nil {
 		return err
 	}
-	if others := c.foreignFiles(node, "*", "log/*", "snapshots/*", snapshotDir+"/*"); len(others) > 0 {
+	if others := c.foreignFiles(node); len(others) > 0 {
 		return failf("%s was not replaced, because a new node needs an empty data directory and these files are not leasehold's:\n%sMove the files, then try again.", node, c.listPaths(others))
 	}
 	if err := c.checkModes(c.givenFlags); err != nil { // before anything is deleted

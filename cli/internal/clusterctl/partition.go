@@ -181,16 +181,13 @@ func (c *cluster) updateResumed(nodes nodeList) error {
 	return nil
 }
 
-func (c *cluster) reportPartition(split partition) {
+// reportFaults prints the partition, the limits, and the nodes that have other faults, each with its remedy.
+func (c *cluster) reportFaults() {
+	procs := c.processes()
+	split := c.currentPartition(procs)
 	if split.exists() {
 		c.printf("the network is partitioned: %s; end the partition with: %s", split, c.command("heal"))
 	}
-}
-
-// reportFaults prints the partition, the limits, and the nodes that have other faults.
-func (c *cluster) reportFaults(procs processSet) {
-	split := c.currentPartition(procs)
-	c.reportPartition(split)
 	isOther := func(f wire.Fault) bool { return f.Kind != faults.EntryLimit && (!split.exists() || !isPartitionCut(f)) }
 	var faulty nodeList
 	for _, node := range procs.running() {

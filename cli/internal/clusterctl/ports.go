@@ -24,6 +24,8 @@ type Servers struct {
 	Err       error
 	// Advice says what to do if none of the addresses responds.
 	Advice string
+	// RefusalAdvice says what to do if a node responds but cannot serve. It is empty without a local cluster.
+	RefusalAdvice string
 }
 
 // DefaultServers returns the nodes of the cluster that "leasehold cluster" would control. If there is no
@@ -42,6 +44,10 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 	}
 	if found {
 		s.Advice = fmt.Sprintf(`the nodes of the cluster in %s were tried; start them with "%s"`, c.dir, c.command("start"))
+		s.RefusalAdvice = fmt.Sprintf(`to see the nodes and the faults of the cluster, run "%s"`, c.command("status"))
+		if c.is(manual) {
+			s.RefusalAdvice = fmt.Sprintf(`in manual mode, only "%s" starts an election; %s`, c.command("timeout NODE"), s.RefusalAdvice)
+		}
 	} else {
 		s.Advice = fmt.Sprintf(`the default servers were tried; if no cluster is running, start one with "%s"`, c.command("start"))
 		if c.nodes = firstNodes(3); c.readBasePort() != nil {

@@ -102,13 +102,14 @@ func (d *directory) processesOf(nodes nodeList) processSet {
 	return found
 }
 
-// recordedProcesses returns the processes that the pid files of these nodes name correctly.
+// recordedProcesses returns the processes that the pid files of these nodes name correctly. After the
+// directory was moved, a paused node still names the old path, but it locks the data at the new path.
 func (d *directory) recordedProcesses(nodes nodeList) processSet {
 	found := processSet{}
 	for _, node := range nodes {
 		recorded, _, _ := strings.Cut(d.text(node+".pid"), " ")
 		if pid, err := strconv.Atoi(recorded); err == nil {
-			if p, ok := findNode(pid); ok && p.id == node && d.owns(p) {
+			if p, ok := findNode(pid); ok && p.id == node && (d.owns(p) || !exists(p.data) && d.inUse(node)) {
 				found[node] = p
 			}
 		}

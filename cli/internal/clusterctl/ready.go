@@ -67,14 +67,14 @@ func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 		c.settle()
 		leader = c.leader()
 	case leader == "":
-		c.reportPartition(split)
+		c.reportFaults()
 		return nil
 	}
 	c.reportFastFailover()
 	if leader != "" {
 		c.printf("%s leads at http://%s", leader, c.address(leader))
 	}
-	c.reportPartition(split)
+	c.reportFaults()
 	c.reportModes()
 	c.reportWebUI("the web UI is at")
 	c.reportPorts()

@@ -169,7 +169,7 @@ func (c *cluster) checkNames() error {
 		for _, name := range append(ownFiles(node), node+"/node.json") {
 			taken = append(taken, c.glob(name)...)
 		}
-		taken = append(taken, c.foreignFiles(node, "*")...)
+		taken = append(taken, c.foreignFiles(node)...)
 	}
 	if len(taken) > 0 {
 		return failf("nothing was started, because the cluster needs these paths, which contain unrelated files:\n%sMove the files, or use another directory: %s",
@@ -181,6 +181,7 @@ func (c *cluster) checkNames() error {
 // startNodes starts those of the nodes that are not live, and waits until they are ready. The caller
 // holds the lock, which is released as soon as the processes exist.
 func (c *cluster) startNodes(nodes nodeList) error {
+	defer c.reportOldPrograms()
 	procs := c.processes()
 	for _, node := range nodes.where(procs.live().has) {
 		if procs[node].Paused {
@@ -226,7 +227,7 @@ func (c *cluster) startNodes(nodes nodeList) error {
 		}
 		c.reportFastFailover()
 		c.printf("only %d of %d nodes are running; a leader can be elected once a majority is running", count, len(c.nodes))
-		c.reportPartition(split)
+		c.reportFaults()
 		return nil
 	}
 	return c.awaitReady(nodes, split)
@@ -249,6 +250,7 @@ func (c *cluster) launch(node string, procs processSet, split partition) error {
 		started.earlier = &earlier
 	}
 	s := c.chooseSettings(node, procs)
+	s.checksum = checksum(c.binary)
 	flags := append(c.serveFlags(s), c.modeFlags()...)
 	flags = append(flags, c.partitionFlags(node, flags, split)...)
 	var members localcluster.Members

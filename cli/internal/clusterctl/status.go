@@ -15,10 +15,10 @@ func (c *cluster) status() error {
 	if err := c.open(); err != nil {
 		return err
 	}
-	procs := c.processes()
-	statuses := c.printNodes(c.Stdout, procs)
-	c.reportFaults(procs)
+	statuses := c.printNodes(c.Stdout, c.processes())
+	c.reportFaults()
 	c.reportModes()
+	c.reportOldPrograms()
 	_, err := io.WriteString(c.Stdout, c.lostDataAdvice(statuses))
 	return err
 }
