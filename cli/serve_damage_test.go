@@ -168,13 +168,21 @@ func (d damage) check(t *testing.T, u used, flags ...string) {
 // inDatabase has a new folder keep its log in raft.db, as older versions did.
 var inDatabase = []string{"--log-store", "bolt"}
 
+// zeroPage clears a page of raft.db, whose size depends on the machine.
+func zeroPage(number int) func([]byte) []byte {
+	return func(b []byte) []byte {
+		size := os.Getpagesize()
+		return slices.Concat(b[:number*size], make([]byte, size), b[(number+1)*size:])
+	}
+}
+
 var damagedLogs = []damage{
 	{"garbage at the start of a used page", inUsedPage(0, 64), "raft.db is damaged"},
 	{"garbage in the items of a used page", inUsedPage(16, 64), "raft.db is damaged"},
 	{"garbage in the keys and values of a used page", inUsedPage(500, 64), "raft.db is damaged"},
 	{"one wrong byte in a value", inUsedPage(500, 1), "raft.db is damaged"},
-	{"first page zeroed", edit("raft.db", func(b []byte) []byte { clear(b[:os.Getpagesize()]); return b }), "raft.db is damaged"},
-	{"second page zeroed", edit("raft.db", func(b []byte) []byte { clear(b[os.Getpagesize() : 2*os.Getpagesize()]); return b }), "raft.db is damaged"},
+	{"first page zeroed", edit("raft.db", zeroPage(0)), "raft.db is damaged"},
+	{"second page zeroed", edit("raft.db", zeroPage(1)), "raft.db is damaged"},
 	{"cut to half", edit("raft.db", half), "raft.db is damaged"},
 	{"cut to a page and a half", edit("raft.db", cut(os.Getpagesize()*3/2)), "raft.db is damaged"},
 	{"cut to 100 bytes", edit("raft.db", cut(100)), "raft.db is damaged"},

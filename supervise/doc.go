@@ -69,6 +69,6 @@
 // that the command started can therefore survive only if both helpers are killed.
 //
 // On other systems the command runs in a separate process group, which the guard leads and which is
-// given control of the terminal. That group ignores Control-Z, and exec forwards the signals that its
-// own group receives. group_other.go explains how the helpers find processes that leave the group.
+// given control of the terminal. That group ignores Control-Z, and a signal to the group of exec counts
+// as a signal to exec alone. group_other.go explains how the helpers find processes that leave the group.
 package supervise

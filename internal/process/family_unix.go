@@ -22,7 +22,7 @@ type Member struct {
 // its parent, and it may remember an ID until the system gives that ID to an unrelated process.
 type Family struct {
 	mu  sync.Mutex
-	ids []int // the members at the last scan, and the founders of their groups; guarded by mu
+	ids []int // the members at the last scan, and the groups that members have founded; guarded by mu
 }
 
 // Add adds a descendant that has just been started. Its group counts even if it has already exited.
@@ -53,9 +53,11 @@ func (f *Family) Scan() (members []Member) {
 	for _, p := range all {
 		if known[p.PID] && p.PID != os.Getpid() {
 			members, f.ids = append(members, p), append(f.ids, p.PID)
-			if known[p.Group] {
-				f.ids = append(f.ids, p.Group)
-			}
+		}
+	}
+	for id := range known { // the table may miss a process that forks and exits, but its group remains
+		if id != os.Getpid() && syscall.Kill(-id, 0) == nil {
+			f.ids = append(f.ids, id)
 		}
 	}
 	return members
@@ -68,10 +70,8 @@ func (f *Family) Kill() (found bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, id := range f.ids {
-		if id != os.Getpid() {
-			_ = syscall.Kill(-id, syscall.SIGKILL) // an ID names a group, a process or both
-			_ = syscall.Kill(id, syscall.SIGKILL)
-		}
+		_ = syscall.Kill(-id, syscall.SIGKILL) // an ID names a group, a process or both
+		_ = syscall.Kill(id, syscall.SIGKILL)
 	}
 	return len(f.ids) > 0
 }
