@@ -10,6 +10,7 @@ import { LeaseClient } from './net/leaseclient.mjs';
 import { LeaseFeed } from './net/leases.mjs';
 import { Fencing } from './net/fencing.mjs';
 import { Poller } from './net/poller.mjs';
+import { Transcript } from './net/transcript.mjs';
 import { formField, showDialog } from './view/dialogs.mjs';
 import { h } from './view/dom.mjs';
 
@@ -39,6 +40,7 @@ export class App {
   leaseClient = new LeaseClient(this.api, this.events);
   player = new Player(this.history);
   fencing = new Fencing(this.api, this.events);
+  transcript = new Transcript(this.api, () => this.current());
   route = parseRoute(location.hash);
 
   /** @type {{name: string, token: number} | null} The lease whose token the Cluster view highlights. */

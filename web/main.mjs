@@ -64,6 +64,7 @@ function draw() {
   drawn = { view: app.route.view, frame: drawn.view === app.route.view ? drawn.frame + 1 : 0 };
   app.now = performance.now();
   app.cluster = app.current();
+  app.transcript.follow();
   if (app.toast && app.toast.until < app.now) app.toast = null;
   const view = views[app.route.view];
   const cards = view?.draw(drawn.frame);

@@ -72,7 +72,7 @@ func TestSilentNode_IsCrashedOnlyIfTheProcessControlConfirmsIt(t *testing.T) {
 			p.waitForNode(victim, title)
 			if title == "Unreachable" {
 				p.clickOn(".node[data-node=" + victim.ID + "]")
-				p.waitForText(".menu", "scripts/cluster.sh start "+victim.ID)
+				p.waitForText(".menu", "Requires --lab-control")
 			}
 		})
 	}

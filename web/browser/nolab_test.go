@@ -21,7 +21,8 @@ func TestUI_WorksWithoutLabMode(t *testing.T) {
 
 	p.clickOn("[data-node=" + follower.ID + "]")
 	p.waitForText("[role=menu]", "Requires --lab")
-	p.waitForText("[role=menu]", "scripts/cluster.sh kill "+follower.ID)
+	p.waitForText("[role=menu]", "Requires --lab-control")
+	p.waitForNoText("[role=menu]", "cluster") // no cluster command has started these nodes
 	p.click("Make leader")
 	p.expectStatus(503, "/v1/leases") // the old leader refuses a read that arrives during the transfer
 	p.waitForStatus("Leader: " + follower.ID)

@@ -34,11 +34,13 @@ type shownExchange struct{ Node, Verdict, Previous, Note, Next, Match string }
 const readLogs = `(() => {
   const all = (e, selector) => [...e.querySelectorAll(selector)];
   const text = (e, selector) => all(e, selector).map((one) => one.textContent).join(' ');
+  const isFigure = text(document, '.logs .foot').startsWith('Numbered as in the paper'); // checkFigure checks those terms
   return {
     Rows: all(document, '.log-row').map((row) => ({
       Node: row.dataset.node, Old: row.matches('.old'), Commit: text(row, '.commit'), Snapshot: text(row, '.snapshot text'),
       Cells: all(row, '.cell').map((e) => ({
-        Index: Number(e.dataset.index), Text: all(e, 'text').map((one) => one.textContent), Uncommitted: e.matches('.uncommitted'),
+        Index: Number(e.dataset.index), Text: all(e, 'text').map((one, i) => (isFigure && i === 0 ? e.dataset.term : one.textContent)),
+        Uncommitted: e.matches('.uncommitted'),
       })),
       Marks: all(row, '[data-mark]').map((e) => ({ Name: e.dataset.mark, Index: Number(e.dataset.index) })),
     })),

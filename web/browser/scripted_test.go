@@ -59,6 +59,20 @@ func (s *student) shifted(text string) string {
 	})
 }
 
+// realNumbers replaces each number of the paper with the real number that follows it in parentheses.
+func realNumbers(text string) string {
+	return regexp.MustCompile(`\d+ \((\d+)\)`).ReplaceAllString(text, "$1")
+}
+
+// checkFigure compares the beginning of a node's row with a log of the paper, which is given by its terms.
+func (s *student) checkFigure(id string, terms ...string) {
+	s.t.Helper()
+	got := eval[[]string](s.page, `[...document.querySelectorAll(%s)].map((cell) => cell.querySelector('text').textContent)`, ".log-row[data-node="+id+"] .cell")
+	if len(got) < len(terms) || !slices.Equal(got[:len(terms)], terms) {
+		s.t.Errorf("the row of %s shows the terms %q, want the paper's %q first", id, got, terms)
+	}
+}
+
 // step calls predict, and continues.
 func (s *student) step(name, choice string, want ...string) {
 	s.t.Helper()
@@ -77,7 +91,7 @@ func (s *student) predict(name, choice string, want ...string) {
 	s.clickIn(".options", s.shifted(choice))
 	s.waitForText(".guide .aside", "What the nodes report")
 	s.linger()
-	shown := s.texts(".guide")[0]
+	shown := realNumbers(s.texts(".guide")[0])
 	if !slices.ContainsFunc(want, func(text string) bool { return strings.HasPrefix(text, "You predicted") }) {
 		want = append(want, "Your prediction was right")
 	}
@@ -87,7 +101,7 @@ func (s *student) predict(name, choice string, want ...string) {
 		}
 	}
 	for _, sentence := range s.texts(".guide .aside li") {
-		if err := s.verify(sentence); err != nil {
+		if err := s.verify(realNumbers(sentence)); err != nil {
 			s.t.Errorf("%s: %q: %v", name, sentence, err)
 		}
 	}
@@ -203,13 +217,19 @@ func TestFigure8Scenario_PlaysBothEndingsThroughAGateway(t *testing.T) {
 	s.do(chromedp.Reload())
 	s.waitForStatus("Leader: n5", "4 of 5 nodes up")
 	s.waitForNode(c.node("n1"), "Crashed")
+	s.waitForText(".notices", "n1 is crashed and a limit holds back the entries of n5")
+	s.saveThemes("abandoned")
 	s.startCase("Figure 8")
 	s.begin()
 	s.waitForText(".guide .aside", s.shifted("scripts/cluster.sh limit n1 #3 n3,n4,n5"))
 	s.waitForText(".guide .aside", strings.TrimPrefix(gateway, "http://")+"/nodes/n1/v1/acquire")
 	s.step("figure-8-1", "The outcome is unknown", "alice was told 504 outcome_unknown", "n1 and n2 store entry #4 of term @2")
 	s.step("figure-8-2", "Yes", "n5 stores entry #4 of term @3")
-	s.step("figure-8-3", "Yes", "You predicted “Yes, three are a majority”", "n1, n2 and n3 have not committed entry #4", "commit index of n1 is 0")
+	s.predict("figure-8-3", "Yes", "You predicted “Yes, three are a majority”", "n1, n2 and n3 have not committed entry #4", "commit index of n1 is 0")
+	s.waitForText(".guide .aside", s.shifted("store entry 2 (#4) of term 2 (@2)"))
+	s.checkFigure("n1", "1", "2", "4")
+	s.checkFigure("n5", "1", "3")
+	s.clickOn(".guide .main")
 	if status, err := c.nodes[0].status(); err != nil || status.CommitIndex != 0 {
 		t.Errorf("the restarted n1 has the commit index %d, error %v; the guide says 0", status.CommitIndex, err)
 	}
@@ -271,7 +291,10 @@ func TestScriptedScenarios_FollowEachOtherOnAUsedCluster(t *testing.T) {
 	s.begin()
 	s.step("figure-7-1", "Yes", "alice was told 504 outcome_unknown")
 	s.step("figure-7-2", "Three", "n3 and n4 store entry #5 of term @4")
-	s.step("figure-7-3", "It rejects", "n5 rejected prev #5, term @4: its log ended at #3")
+	s.predict("figure-7-3", "It rejects", "n5 rejected prev #5, term @4: its log ended at #3")
+	s.checkFigure("n4", "1", "1", "1", "4", "4", "5", "5")
+	s.checkFigure("n1", "1", "1", "1", "2")
+	s.clickOn(".guide .main")
 	s.step("figure-7-4", "They are overwritten", "n1 rejected prev #4, term @4: its entry #4 had term @2", "n2 rejected prev #5, term @4: its entry #5 had term @3")
 	s.stay()
 
@@ -299,7 +322,7 @@ func TestScriptedScenarios_OnThreeNodes(t *testing.T) {
 	s.startScenario("The paper’s cases")
 	s.checkAccessibility("the choice of cases")
 	s.click("Figure 8")
-	s.waitForText("dialog", "Run “scripts/cluster.sh add” twice")
+	s.waitForText("dialog", "scripts/cluster.sh add” twice")
 	s.click("Close")
 
 	// A scenario that the user leaves changes nothing more.
@@ -330,7 +353,9 @@ func TestScriptedScenarios_OnThreeNodes(t *testing.T) {
 	s.step("changed", "The outcome is unknown")
 	c.run("heal")
 	s.click("Two")
-	s.waitForText(".toast", "has been changed by hand")
+	s.waitForText("dialog h2", "“Split the network” could not finish")
+	s.waitForText("dialog", "has been changed by hand")
+	s.saveThemes("disturbed")
 	s.stay()
 
 	s.startScenario("Crash the leader")

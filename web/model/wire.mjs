@@ -27,6 +27,7 @@
  * @property {boolean} lab
  * @property {boolean} [control] Older releases do not report it.
  * @property {boolean} [manual] Whether the node runs with --lab-manual.
+ * @property {string} [cluster_command] What the user types to run the cluster command, if it has started the node.
  * @property {Fault[]} [faults] Oldest first.
  * @property {string} [waiting]
  * @property {string} [keys]

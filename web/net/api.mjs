@@ -66,6 +66,9 @@ export function leaveLocalhost(address) {
  */
 const failure = (status, code, detail) => ({ ok: false, status, body: { code, detail } });
 
+/** Stands for a redirect, which the web UI never follows. */
+export const redirected = failure(503, 'no_leader', 'The node is not the leader. Try again at the leader.');
+
 export class Api {
   /** The ID of the node that responds at the URL of the web UI. Behind a proxy it can change, and behind a gateway it stays empty. */
   home = '';
@@ -207,7 +210,7 @@ export class Api {
     if (options.signal?.aborted) abort();
     try {
       const response = await this.open(id, path, { ...options, signal: request.signal });
-      if (response.type === 'opaqueredirect') return failure(503, 'no_leader', 'The leader has changed. Try again.');
+      if (response.type === 'opaqueredirect') return redirected;
       const body = await response.json();
       const node = response.headers.get('X-Leasehold-Node') ?? id; // not readable from another origin
       return response.ok ? { ok: true, status: response.status, body, node } : { ok: false, status: response.status, body };

@@ -2,6 +2,7 @@
 // register that are being watched. It outlives the view, so the clients keep running in other views.
 
 import { addEvents, addLease, addRegister, chooseSubject, newWatch } from '../model/watch.mjs';
+import { program } from './commands.mjs';
 import { Client } from './fencingclient.mjs';
 
 /** @import { Recording } from '../model/fencing.mjs' */
@@ -64,7 +65,7 @@ export class Fencing {
   get obstacle() {
     const leader = this.api.leader();
     if (!leader || this.api.canReach(leader)) return '';
-    return `The web UI cannot reach the leader, ${leader}, from this address. To reach all nodes, use “leasehold gateway”.`;
+    return `The web UI cannot reach the leader, ${leader}, from this address. To reach all nodes, use “${program(this.api)} gateway”.`;
   }
 
   get running() { return this.clients.filter((client) => client.now.state !== 'stopped'); }

@@ -46,10 +46,12 @@ export class LeaseClient {
 
   /**
    * @param {Request} request
+   * @param {string} [node] Receives the request instead of the leader.
    * @returns {Promise<Result<Granted>>}
    */
-  acquire(request) {
-    return this.api.requestLeader('/v1/acquire', { body: { ...request, request_id: this.#idPrefix + ++this.#requests } });
+  acquire(request, node) {
+    const body = { ...request, request_id: this.#idPrefix + ++this.#requests };
+    return node ? this.api.request(node, '/v1/acquire', { body, timeout: 60_000 }) : this.api.requestLeader('/v1/acquire', { body });
   }
 
   /**

@@ -1,12 +1,16 @@
 // Drives nodes that run with --lab-manual, and switches a local cluster into and out of that mode.
 
 import { sleep } from './api.mjs';
+import { advice } from './commands.mjs';
 import { faultDuration } from './faults.mjs';
 
 /** @import { NodeHistory } from '../model/history.mjs' */
 /** @import { Fault } from '../model/wire.mjs' */
 /** @import { Api, Result } from './api.mjs' */
 /** @import { Poller } from './poller.mjs' */
+
+/** Leases in manual mode last as long as the faults, so that they do not expire while the user thinks. */
+export const manualTTL = 86_400_000;
 
 const switchTimeout = 120_000;
 const checkPeriod = 250;
@@ -64,7 +68,8 @@ export async function switchMode(poller, manual) {
     if (!result.ok && result.status !== 0) return result;
     for (let waited = 0; late().length > 0; waited += checkPeriod) {
       if (waited >= switchTimeout) {
-        const detail = `Not every node is in ${action} mode yet; the web UI is missing ${late().join(', ')}. Run scripts/cluster.sh status to see why.`;
+        const remedy = advice(api, 'Run “status” to see why.', 'The logs of those nodes may say why.');
+        const detail = `Not every node is in ${action} mode yet; the web UI is missing ${late().join(', ')}. ${remedy}`;
         return { ok: false, status: 504, body: { code: 'not_switched', detail } };
       }
       // While all nodes are down, no peer can report that a node is back.

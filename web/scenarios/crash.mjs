@@ -5,8 +5,9 @@ import { clusterAt } from '../model/cluster.mjs';
 import { milestones } from '../model/milestones.mjs';
 import { halfway, recordElection } from '../model/recording.mjs';
 import { duration, failureText, list } from '../model/words.mjs';
+import { labAdvice } from '../net/commands.mjs';
 import { must, ScenarioError } from './guide.mjs';
-import { awaitTraces, isWhole, labAdvice, labObstacle, nextLeader, stableLeader } from './raft.mjs';
+import { awaitTraces, isWhole, labObstacle, nextLeader, stableLeader } from './raft.mjs';
 
 /** @import { Ballot } from '../model/ballot.mjs' */
 /** @import { Election } from '../model/milestones.mjs' */
@@ -22,6 +23,7 @@ export const crash = {
   pitch: 'Kill the leader, then replay the election slowly.',
   view: 'cluster',
   manual: false,
+  kills: true,
   steps: [
     ['The leader sends heartbeats', 'Each heartbeat empties a follower’s ring. As long as heartbeats arrive, no follower starts an election.'],
     ['The leader crashes', 'Followers cannot tell a crashed leader from a slow one. They can only wait for a timeout.'],
@@ -33,7 +35,7 @@ export const crash = {
   obstacle(app) {
     const control = 'This scenario kills a real process, so the nodes must run with --lab-control.';
     const healthy = 'This scenario needs a healthy cluster. First restart, resume or reconnect the other nodes by clicking them.';
-    return labObstacle(app) || (app.cluster.control ? '' : `${control} ${labAdvice}`) || (isWhole(app.cluster) ? '' : healthy);
+    return labObstacle(app) || (app.cluster.control ? '' : `${control} ${labAdvice(app.api)}`) || (isWhole(app.cluster) ? '' : healthy);
   },
 
   async play(app, run) {

@@ -17,6 +17,7 @@ import { sleep } from '../net/api.mjs';
  * @property {string} pitch
  * @property {ViewName} view The view in which it takes place.
  * @property {boolean} [manual] The mode that it needs, if it needs one. A scenario in manual mode asks for predictions.
+ * @property {boolean} [kills] Whether it kills nodes.
  * @property {[title: string, text: string][]} steps General descriptions. A run fills in its own facts.
  * @property {(app: App) => string} obstacle Says why the scenario cannot start now, or returns ''.
  * @property {(app: App, run: Run) => Promise<void>} play
@@ -62,6 +63,9 @@ export class Run {
 
   /** @type {Aside | undefined} */
   aside;
+
+  /** @type {import('../model/paper.mjs').Paper | undefined} Set if the logs show the numbers of a figure. */
+  paper;
 
   #ended = new AbortController();
 
@@ -158,23 +162,25 @@ export class Run {
 }
 
 /**
- * Plays a scenario to its end, unless another one is running.
+ * Plays a scenario to its end, unless another one is running. It returns why the scenario has failed, or ''.
  * @param {App} app
  * @param {Scenario} scenario
  */
 export async function startScenario(app, scenario) {
-  if (app.run) return;
+  if (app.run) return '';
   const run = new Run(scenario, () => app.redraw());
   app.run = run;
   app.navigate(scenario.view);
+  app.transcript.addGap('a scenario has acted on the cluster');
   try {
     await scenario.play(app, run);
   } catch (error) {
-    if (error instanceof ScenarioError) app.notify(error.message, { bad: true });
-    else if (!run.signal.aborted) throw error;
+    if (error instanceof ScenarioError) return error.message;
+    if (!run.signal.aborted) throw error;
   } finally {
     await run.cleanUp();
     app.run = null;
     app.redraw();
   }
+  return '';
 }

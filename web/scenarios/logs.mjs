@@ -7,6 +7,7 @@ export const figure7 = scripted({
   icon: 'equal',
   teaser: '§5.3',
   pitch: 'A new leader repairs the logs.',
+  paperIndex: 3,
   steps: [{
     ask: ['Can n2 win, although the log of n1 is longer?', 'The leader n1 appends a request of alice, but a limit, which is an injected fault, keeps it from sending the entry. Then n2 times out. It will not send its entries either.'],
     choices: ['*Yes', 'No, n1 refuses'],
@@ -39,12 +40,13 @@ export const figure8 = scripted({
   icon: 'crash',
   teaser: '§5.4.2',
   pitch: 'Is an entry on a majority safe?',
+  paperIndex: 1,
   steps: [{
     ask: ['(a) What is alice told?', 'alice asks the leader n1 for the lease demo/db. A limit is an injected fault that holds back a leader’s entries. This limit lets n1 send alice’s entry only to n2.'],
     choices: ['She has the lease', 'Her request has failed', '*The outcome is unknown'],
     commands: ['limit n1 #3 n3,n4,n5', 'acquire n1 demo/db alice 504'],
     facts: ['n1,n2 stores #4 @2 alice', 'n1 doubts #4'],
-    tell: ['n1 cannot tell whether alice has the lease', 'Two of five nodes are not a majority, but the entry may still commit later. It corresponds to entry 2 in the paper.'],
+    tell: ['n1 cannot tell whether alice has the lease', 'Two of five nodes are not a majority, but the entry may still commit later. In the paper, n1 to n5 are called S1 to S5.'],
   }, {
     ask: ['(b) Can n5 win without alice’s entry?', 'n1 crashes, and n5 times out. A limit holds back the entries of n5.'],
     choices: ['*Yes', 'No, n2 has a longer log'],

@@ -1,12 +1,11 @@
 // What the scenarios about Raft share.
 
 import { versionAt } from '../model/log.mjs';
+import { labAdvice } from '../net/commands.mjs';
 
 /** @import { App } from '../app.mjs' */
 /** @import { Cluster } from '../model/cluster.mjs' */
 /** @import { Run } from './guide.mjs' */
-
-export const labAdvice = 'To restart a local cluster that way, run “scripts/cluster.sh restart” without --lab=false in LEASEHOLD_SERVE_FLAGS.';
 
 /** @param {Cluster} cluster */
 export const isWhole = ({ nodes, groups }) => nodes.every((node) => node.presence === 'up') && groups.length === 1;
@@ -15,10 +14,10 @@ export const isWhole = ({ nodes, groups }) => nodes.every((node) => node.presenc
  * Says why the web UI cannot run any scenario about Raft on this cluster, or returns ''.
  * @param {App} app
  */
-export function labObstacle({ cluster, history }) {
+export function labObstacle({ api, cluster, history }) {
   if (history.only) return `This scenario needs all nodes, but at this address the browser can reach only ${history.only}.`;
   if (!cluster.lab || cluster.nodes.some((node) => node.status && !node.status.lab)) {
-    return `This scenario injects faults and shows real messages, so all nodes must run with --lab. ${labAdvice}`;
+    return `This scenario injects faults and shows real messages, so all nodes must run with --lab. ${labAdvice(api)}`;
   }
   if (cluster.nodes.filter((node) => node.voter).length < 3) return 'This scenario needs at least three voting nodes, so that a majority remains.';
   return '';

@@ -9,6 +9,8 @@
 //   demo/db            a lease, with a suffix if another client holds it
 //   MINORITY, LAST     n1 with as many nodes as a majority can spare, and the last voter
 
+import { withPaperNumbers } from '../model/paper.mjs';
+import { advice } from '../net/commands.mjs';
 import { observe } from './facts.mjs';
 import { ScenarioError } from './guide.mjs';
 import { labObstacle } from './raft.mjs';
@@ -32,6 +34,7 @@ import { releaseLeases, Stage } from './stage.mjs';
  * @property {Step[]} steps
  * @property {{name: string, steps: Step[]}[]} [endings] The user chooses one of two after the steps. Both have the same length.
  * @property {[question: string, situation: string]} [fork] Introduces the endings.
+ * @property {number} [paperIndex] The index that #3 has in the figure, if the scenario shows the numbers of a figure.
  * @property {boolean} [anySize] Whether three voters are enough. Otherwise the script needs exactly five nodes.
  */
 
@@ -43,20 +46,24 @@ export const scripted = (script) => ({
   ...script,
   view: 'cluster',
   manual: true,
+  kills: kills(script),
   steps: [...script.steps, ...script.endings?.[0].steps ?? []].map(({ ask }) => ask),
-  obstacle: (app) => labObstacle(app) || sizeObstacle(app.cluster, script) || controlObstacle(app.cluster, script),
-  play: (app, run) => new Performance(app, run).play(script),
+  obstacle: (app) => labObstacle(app) || sizeObstacle(app, script) || controlObstacle(app.cluster, script),
+  play: (app, run) => new Performance(app, run, script).play(),
 });
 
+/** @param {Script} script */
+const kills = ({ steps }) => steps.some(({ commands }) => commands.some((line) => line.startsWith('kill')));
+
 /**
- * @param {Cluster} cluster
+ * @param {App} app
  * @param {Script} script
  */
-function sizeObstacle({ nodes }, { anySize }) {
+function sizeObstacle({ api, cluster: { nodes } }, { anySize }) {
   if (anySize || (nodes.length === 5 && nodes.every((node) => node.voter))) return '';
   const remedy = nodes.length < 5
-    ? `Run “scripts/cluster.sh add”${nodes.length === 3 ? ' twice' : ''} while the cluster has a leader.`
-    : 'Remove the others with “scripts/cluster.sh remove NODE”.';
+    ? advice(api, `Run “add”${nodes.length === 3 ? ' twice' : ''} while the cluster has a leader.`, 'Add nodes, or start a new cluster with five.')
+    : advice(api, 'Remove the others with “remove NODE”.', 'Remove the other nodes, or start a new cluster with five.');
   return `This scenario needs five voting nodes, as in the Raft paper, but the cluster has ${nodes.length} nodes. ${remedy}`;
 }
 
@@ -64,11 +71,9 @@ function sizeObstacle({ nodes }, { anySize }) {
  * @param {Cluster} cluster
  * @param {Script} script
  */
-function controlObstacle({ control, nodes }, { steps }) {
+function controlObstacle({ control, nodes }, script) {
   if (control) return '';
-  if (steps.some(({ commands }) => commands.some((line) => line.startsWith('kill')))) {
-    return 'This scenario kills real processes, so the nodes must run with --lab-control, as they do after “make cluster NODES=5”.';
-  }
+  if (kills(script)) return 'This scenario kills real processes, so the nodes must run with --lab-control, as those of a local cluster do.';
   return nodes.every((node) => node.presence === 'up') ? '' : 'This scenario needs all nodes. First start or resume the nodes that are down.';
 }
 
@@ -83,27 +88,32 @@ const fingerprint = ({ term, nodes, faults }) => JSON.stringify([
 class Performance {
   #translate = (/** @type {string} */ text) => text;
 
+  /** Translates a text for the user, who also sees the paper's numbers. */
+  #phrase = (/** @type {string} */ text) => withPaperNumbers(this.run.paper, this.#translate(text));
+
   /** The fingerprint of the cluster after the last step, or '' before the first step. */
   #expected = '';
 
   /**
    * @param {App} app
    * @param {Run} run
+   * @param {Script} script
    */
-  constructor(app, run) {
+  constructor(app, run, script) {
     this.app = app;
     this.run = run;
+    this.script = script;
     this.stage = new Stage(app, run);
   }
 
-  /** @param {Script} script */
-  async play({ steps, endings = [], fork = ['', ''] }) {
+  async play() {
     const { app, run } = this;
+    const { steps, endings = [], fork = ['', ''] } = this.script;
     await this.#prepare();
     await this.#playSteps(steps, 1, [endings.length > 0 ? 'Next' : 'Finish']);
     if (endings.length > 0) {
-      const [question, situation] = fork.map(this.#translate);
-      const first = endings[await this.#ask(steps.length, question, situation, endings.map(({ name }) => this.#translate(name)))];
+      const [question, situation] = fork.map(this.#phrase);
+      const first = endings[await this.#ask(steps.length, question, situation, endings.map(({ name }) => this.#phrase(name)))];
       const other = endings.find((ending) => ending !== first);
       if (await this.#playSteps(first.steps, steps.length + 1, ['Finish', 'Play the other ending']) > 0 && other) {
         await this.#prepare();
@@ -134,6 +144,8 @@ class Performance {
     await stage.crown(voters[0]);
     const taken = await releaseLeases(app);
     const { term, lastIndex } = await stage.crown(voters[0]);
+    const { paperIndex } = this.script;
+    if (paperIndex) this.run.paper = { indexShift: lastIndex - paperIndex, termShift: term - 2, shared: lastIndex };
     this.#translate = (text) => text.replace(/\bn[1-5]\b|[@#]\d+|demo\/\w+|MINORITY|LAST/g, (word) => {
       const n = Number(word.slice(1));
       if (word === 'MINORITY') return voters.slice(0, -majority).join();
@@ -153,11 +165,11 @@ class Performance {
     const { app, run } = this;
     let pressed = 0;
     for (const [i, step] of steps.entries()) {
-      const [question, situation] = step.ask.map(this.#translate);
-      const choices = step.choices.map((choice) => this.#translate(choice.replace('*', '')));
+      const [question, situation] = step.ask.map(this.#phrase);
+      const choices = step.choices.map((choice) => this.#phrase(choice.replace('*', '')));
       const choice = await this.#ask(first + i, question, situation, choices, this.#commands(step, 'After your prediction, the scenario runs'));
       const lines = await this.#act(step, first + i, question);
-      const [outcome, explanation] = step.tell.map(this.#translate);
+      const [outcome, explanation] = step.tell.map(this.#phrase);
       const prediction = { text: choices[choice], right: step.choices[choice].startsWith('*') };
       app.focus('.guide .main');
       const [action, alternative] = i === steps.length - 1 ? lastActions : ['Next'];
@@ -206,7 +218,7 @@ class Performance {
     if (!this.#expected) {
       await this.#begin();
     } else if (fingerprint(await stage.refresh()) !== this.#expected) {
-      throw new ScenarioError('The cluster has been changed by hand, so the scenario has ended. Continue by hand, or start it again.');
+      throw new ScenarioError('The cluster has been changed by hand or by another tab, so the next step no longer fits it.');
     }
     const told = [];
     for (const [i, line] of step.commands.entries()) {
@@ -219,6 +231,6 @@ class Performance {
       return sentences.every(Boolean) && sentences.flatMap((one) => one ?? []);
     });
     this.#expected = fingerprint(await stage.refresh());
-    return [...seen, ...told.flat()];
+    return [...seen.map((sentence) => withPaperNumbers(run.paper, sentence)), ...told.flat()];
   }
 }

@@ -2,8 +2,9 @@
 
 import { isCut } from '../model/cluster.mjs';
 import { versionAt } from '../model/log.mjs';
+import { clusterCommand, curl, faultCommand, limitCommand, nodeCommand } from '../net/commands.mjs';
 import { cut } from '../net/faults.mjs';
-import { compact, limit, timeOut } from '../net/manual.mjs';
+import { compact, limit, manualTTL, timeOut } from '../net/manual.mjs';
 import { answeredVotes } from './facts.mjs';
 import { must, ScenarioError } from './guide.mjs';
 
@@ -12,9 +13,6 @@ import { must, ScenarioError } from './guide.mjs';
 /** @import { Lease } from '../model/wire.mjs' */
 /** @import { Result } from '../net/api.mjs' */
 /** @import { Run } from './guide.mjs' */
-
-// The leases last as long as the faults, so that they do not expire while the user reads.
-const ttl = 86_400_000;
 
 // The request IDs of the scenarios begin with this prefix, so that no other client's grant is released.
 const requestPrefix = 'web-scenario-';
@@ -114,14 +112,27 @@ export class Stage {
    * @param {string} line
    */
   commandFor(line) {
-    const [verb, id, name, holder] = line.split(' ');
-    const address = this.app.history.nodes.get(id)?.address;
-    const url = `${this.app.api.urlOf(id).replace('http://', '')}/v1`;
-    if (verb === 'acquire') return `curl -sS ${url}/acquire -d '${JSON.stringify({ name, holder, ttl_ms: ttl })}'`;
-    if (verb === 'read') return `curl -sS ${url}/leases/${name}`;
-    if (verb === 'peek') return `curl -sS '${url}/leases/${name}?consistency=stale'`;
-    if (verb === 'cut') return `bin/leasehold fault cut --for 24h --server ${address}`;
-    return `scripts/cluster.sh ${line}`;
+    const { api, poller } = this.app;
+    const [verb, id, ...rest] = line.split(' ');
+    switch (verb) {
+      case 'acquire':
+        return curl(api, id, '/v1/acquire', { body: { name: rest[0], holder: rest[1], ttl_ms: manualTTL } });
+      case 'read': case 'peek':
+        return curl(api, id, `/v1/leases/${rest[0]}${verb === 'peek' ? '?consistency=stale' : ''}`);
+      case 'limit':
+        return limitCommand(api, id, Number(rest[0]), rest[1]?.split(','));
+      case 'cut':
+        return faultCommand(api, id, { fault: 'cut' });
+      case 'partition': case 'isolate': {
+        const side = id.split(',');
+        const peers = [...api.history.nodes.keys()].filter((node) => !side.includes(node));
+        return clusterCommand(api, line) || side.map((node) => faultCommand(api, node, { fault: 'cut', peers })).join('; ');
+      }
+      case 'heal':
+        return clusterCommand(api, line) || '# On each node: leasehold fault heal --server NODE';
+      default:
+        return nodeCommand(api, verb, id, poller.operatorFor(id));
+    }
   }
 
   /**
@@ -195,7 +206,7 @@ export class Stage {
    */
   async #acquire(id, [name, holder, status]) {
     await this.#ready(id);
-    const body = { name, holder, ttl_ms: ttl, request_id: requestPrefix + Math.random().toString(36).slice(2) };
+    const body = { name, holder, ttl_ms: manualTTL, request_id: requestPrefix + Math.random().toString(36).slice(2) };
     /** @type {Result<{token: number}>} */
     const result = await this.app.api.request(id, '/v1/acquire?via=page', { body, timeout: 60_000, signal: this.run.signal });
     this.run.signal.throwIfAborted();

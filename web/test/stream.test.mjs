@@ -160,7 +160,7 @@ test('the backlog of a young cluster proves that it had no lease before the firs
 
 test('the Fencing view reads at a follower if the leader is out of reach, and no client can start there', async (t) => {
   const world = await start(t);
-  world.api.canReach = (id) => id === 'n2';
+  Object.assign(world.api, { history: world.history, canReach: (id) => id === 'n2' });
   await world.advance(300);
   const fencing = new Fencing(world.api, world.stream);
   world.last.send('heartbeat', { index: 10, since: 10, cluster_id: 'c' });

@@ -78,6 +78,14 @@ export const ttlBar = (fraction, classes = '') => (Number.isNaN(fraction)
   : h('div.ttl', { class: classes || (fraction <= 0.2 && 'low') }, h('i', { style: { width: `${(100 * Math.min(1, Math.max(0, fraction))).toFixed(1)}%` } })));
 
 /**
+ * A long command wraps between its words. A variable before it is drawn shortened, but is selected in full.
+ * @param {string} line
+ * @param {Props} [props]
+ */
+export const shellCommand = (line, props) => h('code.shell', props, line.split(' ').map((word, i) =>
+  [i > 0 && ' ', /^(\$env:)?LEASEHOLD_/.test(word) ? h('span.variable', { title: word }, word) : h('span', null, word)]));
+
+/**
  * Text that came from a user, such as a holder. It cannot change the direction of the text around it.
  * @param {string} content
  * @param {string} [classes]

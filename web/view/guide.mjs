@@ -2,7 +2,7 @@
 
 import { startScenario } from '../scenarios/guide.mjs';
 import { cases, scenarios } from '../scenarios/index.mjs';
-import { iconButton } from './controls.mjs';
+import { iconButton, shellCommand } from './controls.mjs';
 import { showDialog } from './dialogs.mjs';
 import { h } from './dom.mjs';
 import { offerMode } from './mode.mjs';
@@ -27,10 +27,10 @@ async function start(app, scenario) {
   const reason = `“${name}” needs ${manual ? 'manual mode, in which no election starts by itself' : 'election timers that fire by themselves'}.`;
   if (manual !== undefined && manual !== app.cluster.manual && !await offerMode(app, manual, reason)) return;
   app.focus('.guide .main');
-  await startScenario(app, scenario);
-  if (!manual || !app.current().manual) return;
-  const stay = 'The scenario has ended. In manual mode, you can continue by hand.';
-  await offerMode(app, false, stay, 'Stay in manual mode');
+  const failure = await startScenario(app, scenario);
+  if (!manual || !app.current().manual) return failure && app.notify(failure, { bad: true });
+  const stay = `${failure || 'The scenario has ended.'} In manual mode, you can continue by hand.`;
+  await offerMode(app, false, stay, { title: failure && `“${name}” could not finish`, cancel: 'Stay in manual mode' });
 }
 
 /**
@@ -73,11 +73,8 @@ export function guideBar(app) {
     picksOf(app).map((pick) => h('button.pick', { type: 'button', onclick: pick.onclick }, pickContent(pick, pick.teaser), h('span.btn.square.push', null, icon('play')))));
 }
 
-/**
- * A long command wraps only between its words.
- * @param {string} line
- */
-const shellCommand = (line) => h('code', null, line.split(' ').map((word, i) => [i > 0 && ' ', h('span', null, word)]));
+/** @type {(line: string) => import('./dom.mjs').Child} Sets the real numbers that follow the paper's in small type. */
+const withSmallNumbers = (line) => line.split(/( \(\d+\))/).map((part, i) => (i % 2 ? h('span.real', null, part) : part));
 
 /** @param {Run} run */
 function currentStep(run) {
@@ -100,7 +97,7 @@ function currentStep(run) {
           prediction.right ? 'Your prediction was right.' : `You predicted “${prediction.text}”.`),
         !manual && iconButton('close', 'End scenario', () => run.end()))),
     aside && h('div.aside', null, h('h3', null, aside.title),
-      h('ul', null, aside.lines.map((line, i) => h('li', { class: i === aside.current && 'on' }, aside.code ? shellCommand(line) : line)))));
+      h('ul', null, aside.lines.map((line, i) => h('li', { class: i === aside.current && 'on' }, aside.code ? shellCommand(line) : withSmallNumbers(line))))));
 }
 
 /**

@@ -4,9 +4,10 @@ import { isUp } from '../model/cluster.mjs';
 import { formatRoute } from '../model/route.mjs';
 import { count, list } from '../model/words.mjs';
 import { isOpenedAt } from '../net/api.mjs';
-import { iconButton } from './controls.mjs';
+import { clusterCommand, program } from '../net/commands.mjs';
+import { button, iconButton } from './controls.mjs';
 import { h } from './dom.mjs';
-import { modeButton } from './mode.mjs';
+import { modeButton, offerMode } from './mode.mjs';
 import { circle, drawing, icon, path, stroke, termClass } from './shapes.mjs';
 
 /** @import { App } from '../app.mjs' */
@@ -94,10 +95,25 @@ function switchTheme() {
 }
 
 /**
+ * Says what a scenario, or anything else but the user's play in this tab, has left behind in manual mode.
+ * @param {App} app
+ */
+function leftovers(app) {
+  const { nodes, faults } = app.cluster;
+  const parts = new Set([
+    ...nodes.filter((node) => !isUp(node) && node.presence !== 'unknown').map(({ id, presence }) => `${id} is ${presence}`),
+    ...faults.map(({ node, fault }) => (fault.fault === 'entry_limit' ? `a limit holds back the entries of ${node}` : fault.fault === 'cut' ? 'links are cut' : `${node} has a fault`)),
+  ]);
+  const restore = () => offerMode(app, false, 'In automatic mode, the nodes elect a leader and serve clients by themselves.');
+  return parts.size > 0 && [`The cluster is in manual mode, and will not recover by itself: ${list([...parts])}. `, button('Restore the cluster…', restore)];
+}
+
+/**
  * Explains limits and problems that the drawings do not show.
  * @param {App} app
  */
-export function notices({ cluster, history, api, poller, run, route }) {
+export function notices(app) {
+  const { cluster, history, api, poller, run, route } = app;
   const linkTo = (/** @type {string} */ address) => h('a', { href: `${location.protocol}//${address}/${location.hash}` }, address);
   const up = cluster.nodes.filter((node) => node.presence === 'up');
   const statuses = up.flatMap((node) => node.status ?? []);
@@ -106,15 +122,22 @@ export function notices({ cluster, history, api, poller, run, route }) {
   const elsewhere = !api.gateway && cluster.nodes.find((node) => node.presence === 'unreachable' && !isOpenedAt(node.address));
   const hasPolled = poller.hasFoundNothing || cluster.nodes.some((node) => node.presence !== 'unknown');
   const allSilent = !api.locked && !history.only && up.length === 0 && hasPolled;
+  const start = clusterCommand(api, 'start');
+  const mirrors = api.gateway || poller.restarting ? [] : up.filter(({ id }) => id !== api.home).slice(0, 3);
+  const isHomeDown = cluster.nodes.some((node) => node.id === api.home && !isUp(node) && node.presence !== 'unknown');
   const lines = [
     api.locked && 'The nodes require an API key. Enter one with the key button above.',
-    home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI through `, h('code', null, 'leasehold gateway'), '.'],
+    home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI through `, h('code', null, `${program(api)} gateway`), '.'],
     allSilent && [
-      'No node responds. To start a local cluster again, run ', h('code', null, 'scripts/cluster.sh start'),
-      ' or ', h('code', null, 'leasehold cluster start'), '.',
+      start ? ['No node responds. To start the cluster again, run ', h('code', null, start), '.'] : 'No node responds. Start the nodes again in the way in which you started them.',
       api.gateway && ' If it is running, check the gateway, which needs a restart after the cluster was wiped or restored.',
       elsewhere && [' If it is running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
     ],
+    mirrors.length > 0 && (isHomeDown || run?.scenario.kills) && [
+      `This page came from ${api.home}, which ${isHomeDown ? 'is down' : 'the scenario may kill'}. If a reload fails, open the web UI at `,
+      mirrors.map(({ address }, i) => [i > 0 && ' or ', linkTo(address)]), '.',
+    ],
+    cluster.manual && up.length > 0 && !run && !poller.restarting && !app.transcript.isPlaying && leftovers(app),
     run && route.view !== run.scenario.view &&
       [`The scenario “${run.scenario.name}” is still running. `, h('a', { href: formatRoute(run.scenario.view) }, 'Return to it'), '.'],
     diverged && `The nodes have different states at index ${diverged.applied_index}. This is a bug or a damaged disk.`,

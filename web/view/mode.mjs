@@ -2,6 +2,7 @@
 
 import { isUp } from '../model/cluster.mjs';
 import { failureText } from '../model/words.mjs';
+import { clusterCommand } from '../net/commands.mjs';
 import { switchMode } from '../net/manual.mjs';
 import { showDialog } from './dialogs.mjs';
 import { h } from './dom.mjs';
@@ -17,23 +18,25 @@ const nameOf = (manual) => (manual ? 'manual mode' : 'automatic mode');
  * @param {App} app
  * @param {boolean} manual
  * @param {string} reason
- * @param {string} [cancel]
+ * @param {{title?: string, cancel?: string}} labels
  */
-export function offerMode(app, manual, reason, cancel) {
+export function offerMode(app, manual, reason, { title, cancel } = {}) {
   const able = Boolean(app.poller.operatorFor(''));
   const someDown = !app.cluster.nodes.every(isUp);
+  const command = clusterCommand(app.api, `restart ${manual ? '--manual' : '--no-manual'}`);
   return showDialog({
-    title: `Switch to ${nameOf(manual)}?`,
+    title: title || `Switch to ${nameOf(manual)}?`,
     body: [
       h('p', null, reason),
-      h('p', null, `The switch restarts all nodes${someDown ? ', including crashed and paused ones,' : ''} and ends all faults. The nodes keep their logs and leases.`),
-      !able && h('p', null, `The web UI cannot restart nodes without --lab-control. Restart them ${manual ? 'with' : 'without'} --lab-manual. For a local cluster, run:`),
+      h('p', null, `The switch${title ? ` to ${nameOf(manual)}` : ''} restarts all nodes${someDown ? ', including crashed and paused ones,' : ''} and ends all faults and limits. The nodes keep their logs and leases.`),
+      !able && h('p', null, `The web UI cannot restart nodes without --lab-control. Restart them ${manual ? 'with' : 'without'} --lab-manual${command ? ':' : '.'}`),
     ],
-    command: () => `scripts/cluster.sh restart ${manual ? '--manual' : '--no-manual'}`,
+    command: command ? () => command : undefined,
     confirm: able ? `Switch to ${nameOf(manual)}` : undefined,
     working: 'Restarting the nodes…',
     cancel,
     async submit(_, closed) {
+      app.transcript.addGap('the mode was switched');
       const result = await switchMode(app.poller, manual);
       if (result.ok) return '';
       if (closed()) app.notify(failureText(result.body), { bad: true });

@@ -264,16 +264,16 @@ export const kindLabel = (kind) => shortKinds[kind] ?? kind;
 /**
  * Draws a log entry as in the figures of the Raft paper.
  * @param {{x: number, y: number, width: number, height: number}} box
- * @param {{term: number, kind: string, uncommitted?: boolean, highlighted?: boolean}} entry
+ * @param {{term: number, kind: string, uncommitted?: boolean, highlighted?: boolean, label?: number}} entry
  */
-export function logCell({ x, y, width, height }, { term, kind, uncommitted, highlighted }) {
+export function logCell({ x, y, width, height }, { term, kind, uncommitted, highlighted, label = term }) {
   const ink = highlighted && !uncommitted ? 'fill-on' : 'fill-deep';
   const labelled = height >= 30;
   return at(x, y, [
     uncommitted
       ? rect(1, 1, width - 2, height - 2, 5, 'fill-card stroke-solid', stroke(1.6, '4 3'))
       : rect(0, 0, width, height, 5, highlighted ? 'fill-solid' : 'fill-tint'),
-    text(width / 2, height * (labelled ? 0.32 : 0.5), term, `middle bold ${ink}`, labelled ? round(Math.min(24, height * 0.45, term < 10 ? Infinity : width * 0.27)) : 14),
+    text(width / 2, height * (labelled ? 0.32 : 0.5), label, `middle bold ${ink}`, labelled ? round(Math.min(24, height * 0.45, label < 10 ? Infinity : width * 0.27)) : 14),
     labelled && fittedText(width / 2, height * 0.74, kindLabel(kind), `middle medium ${ink}`, height > 41 && width > 53 ? 13 : 12, width - 3),
   ], termClass(term));
 }

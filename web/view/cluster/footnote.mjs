@@ -30,6 +30,11 @@ export function footnote(logs, conflict) {
   const { cluster, cellOf, cell, ballot, replication } = logs;
   const node = cluster.nodes.find(({ id }) => id === cell?.node);
   if (cell && node) return cellNote(cellOf, node, cell.index);
+  if (logs.paper) {
+    const { termShift } = logs.paper;
+    return note('Numbered as in the paper', `the entries that all logs began with count as term 1${termShift > 0 ? `, and term 2 is really term ${2 + termShift}` : ''}. `,
+      'Numbers in parentheses are the real ones, which the commands, the nodes and the messages use.');
+  }
   if (logs.scripted) return 'Select a log cell to read its entry.';
   if (ballot) return splitVoteNote(cluster, ballot) || ballotNote(cluster, ballot);
   const rejected = replication?.exchanges.find(({ result }) => result === 'rejected');

@@ -1,7 +1,8 @@
 // The dialogs that restrict a node's links to chosen peers: a cut, or a limit on the entries that it sends.
 
-import { duration, failureText, list } from '../../model/words.mjs';
-import { cut, faultDuration } from '../../net/faults.mjs';
+import { failureText, list } from '../../model/words.mjs';
+import { faultCommand, limitCommand } from '../../net/commands.mjs';
+import { cut } from '../../net/faults.mjs';
 import { limit } from '../../net/manual.mjs';
 import { formField, showDialog } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
@@ -9,26 +10,6 @@ import { h } from '../dom.mjs';
 /** @import { App } from '../../app.mjs' */
 /** @import { Cluster, NodeView } from '../../model/cluster.mjs' */
 /** @import { Result } from '../../net/api.mjs' */
-
-/**
- * Returns a command of the cluster script for a node, or '' if the script cannot have started the node.
- * @param {NodeView} node
- * @param {string} action
- * @param {string[]} rest
- */
-export const scriptCommand = ({ id, address }, action, ...rest) =>
-  (/^n\d$/.test(id) && address.startsWith('127.0.0.1:') ? ['scripts/cluster.sh', action, id, ...rest].join(' ') : '');
-
-/**
- * @param {App} app
- * @param {NodeView} node
- * @param {string} fault The name of the fault, and its own flags.
- * @param {string[]} peers
- */
-function faultCommand({ api }, { id, address }, fault, peers) {
-  const server = /^[\w.:-]+$/.test(address) ? address : `'${address.replaceAll('\'', '\'\\\'\'')}'`;
-  return `leasehold fault ${fault} --peers ${peers.join()} --for ${duration(faultDuration(api, id)).replace(' min', 'm').replace(' ', '')} --server ${server}`;
-}
 
 /**
  * Returns the peers with which a node can still exchange messages in at least one direction.
@@ -60,6 +41,9 @@ const peerChoice = (legend, peers, checked) => h('fieldset.form-field', null, h(
 /** @param {Record<string, string>} fields */
 const chosenPeers = (fields) => Object.keys(fields).filter((name) => name.startsWith('peer ')).map((name) => name.slice('peer '.length));
 
+/** @param {Record<string, string>} fields */
+const shownPeers = (fields) => (chosenPeers(fields).length > 0 ? chosenPeers(fields) : ['NODE']);
+
 /**
  * Sends a request for the chosen peers, and returns an error message or ''. To a node, no peers would mean all peers.
  * @param {Record<string, string>} fields
@@ -82,9 +66,9 @@ export const askToCut = (app, node) => showDialog({
     h('p', null, `No message passes in either direction until you reconnect ${node.id} or restart it. Clients can still reach every node.`),
     peerChoice('Cut the link to', linkedPeers(app.cluster, node), false),
   ],
-  command: (fields) => faultCommand(app, node, 'cut', chosenPeers(fields).length > 0 ? chosenPeers(fields) : ['NODE']),
+  command: (fields) => faultCommand(app.api, node.id, { fault: 'cut', peers: shownPeers(fields) }),
   confirm: 'Cut',
-  submit: (fields) => sendFor(fields, (peers) => cut(app.api, node.id, peers)),
+  submit: (fields) => sendFor(fields, (peers) => app.transcript.addAction(faultCommand(app.api, node.id, { fault: 'cut', peers }), cut(app.api, node.id, peers))),
 });
 
 /**
@@ -94,6 +78,7 @@ export const askToCut = (app, node) => showDialog({
 export function askToLimit(app, node) {
   const { id, lastIndex } = node;
   const limits = limitsText(app.cluster, node);
+  const command = (/** @type {Record<string, string>} */ fields) => limitCommand(app.api, id, Number(fields.index) || lastIndex, shownPeers(fields));
   return showDialog({
     title: `Limit the entries that ${id} sends`,
     body: [
@@ -102,12 +87,8 @@ export function askToLimit(app, node) {
       formField('Send entries up to index', { name: 'index', type: 'number', value: String(lastIndex), required: true, min: 1, max: Number.MAX_SAFE_INTEGER }),
       peerChoice('Apply the limit to', app.cluster.nodes.map((peer) => peer.id).filter((peer) => peer !== id), true),
     ],
-    command(fields) {
-      const index = Number(fields.index) >= 1 ? String(Number(fields.index)) : 'INDEX';
-      const peers = chosenPeers(fields).length > 0 ? chosenPeers(fields) : ['NODE'];
-      return scriptCommand(node, 'limit', index, peers.join()) || faultCommand(app, node, `entry_limit --index ${index}`, peers);
-    },
+    command,
     confirm: 'Set limit',
-    submit: (fields) => sendFor(fields, (peers) => limit(app.api, id, Number(fields.index), peers)),
+    submit: (fields) => sendFor(fields, (peers) => app.transcript.addAction(command(fields), limit(app.api, id, Number(fields.index), peers))),
   });
 }

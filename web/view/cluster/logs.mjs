@@ -1,6 +1,7 @@
 // The Replicated log card: one row per node, as in the figures of the Raft paper.
 
 import { isUp } from '../../model/cluster.mjs';
+import { bothNumbers } from '../../model/paper.mjs';
 import { commitCeiling, firstConflict, visibleIndexes } from '../../model/table.mjs';
 import { clip } from '../../model/words.mjs';
 import { h } from '../dom.mjs';
@@ -32,6 +33,7 @@ import { appendPanel, ballotPanel } from './panel.mjs';
  * @property {boolean} narrow
  * @property {boolean} first
  * @property {boolean} scripted Whether a scenario asks for predictions. The footnote then explains nothing, because it would give away the answers.
+ * @property {import('../../model/paper.mjs').Paper} [paper] Set if the logs show the numbers of a figure.
  * @property {{name: string, token: number} | null} lease The selected lease.
  * @property {{node: string, index: number} | null} cell The selected cell.
  * @property {(cell: Logs['cell']) => void} select
@@ -101,7 +103,7 @@ export function logsCard(logs) {
  * @param {boolean} tutorial
  * @returns {Grid}
  */
-function gridOf({ cluster, width, height, narrow }, pinned, beside, tutorial) {
+function gridOf({ cluster, width, height, narrow, paper }, pinned, beside, tutorial) {
   const groups = cluster.groups.toSorted((a, b) => cluster.nodes.indexOf(a[0]) - cluster.nodes.indexOf(b[0]));
   const rows = groups.flat();
   const longestID = Math.min(narrow ? 5 : 12, Math.max(2, ...rows.map(({ id }) => id.length)));
@@ -111,6 +113,8 @@ function gridOf({ cluster, width, height, narrow }, pinned, beside, tutorial) {
   const pitch = tutorial ? 74 : Math.max(narrow || beside ? 52 : 62, digits * 9 + 8);
   const room = right - left + 6 - (beside ? panelWidth : 0);
   let indexes = visibleIndexes(cluster, tutorial ? 4 : Math.floor(room / pitch), pinned);
+  // A figure begins at the paper's index 1.
+  if (paper && indexes[0] <= paper.indexShift && pinned !== indexes[0]) indexes = indexes.map((_, i) => paper.indexShift + 1 + i);
   // The pinned column is set apart by an ellipsis, which may displace another column.
   const ellipsis = indexes[1] > indexes[0] + 1 ? 17 : 0;
   if (ellipsis && indexes.length * pitch + ellipsis > room) indexes = indexes.toSpliced(1, 1);
@@ -141,7 +145,7 @@ function panelArea({ rows, left, right, y, cellHeight: rowHeight }, narrow) {
  * @param {Grid} grid
  * @param {boolean} tutorial
  */
-function columnHeads({ cluster, width, narrow, lease }, { indexes, x, cellWidth }, tutorial) {
+function columnHeads({ cluster, width, narrow, lease, paper }, { indexes, x, cellWidth }, tutorial) {
   const last = Math.max(...cluster.nodes.map((node) => node.lastIndex));
   return [
     !narrow && text(0, 10, 'Index', 'fill-ink-3', 12.5),
@@ -149,7 +153,8 @@ function columnHeads({ cluster, width, narrow, lease }, { indexes, x, cellWidth 
     indexes[1] > indexes[0] + 1 && text(x(indexes[0]) + cellWidth + 11, 10, '…', 'middle fill-ink-3'),
     indexes.map((index) => {
       const centre = x(index) + cellWidth / 2;
-      if (index !== lease?.token) return text(centre, 10, index, `middle semibold ${index <= last ? 'fill-ink-2' : 'fill-ink-3'}`, 14);
+      const [main, real] = bothNumbers(index, paper?.indexShift ?? 0);
+      if (index !== lease?.token) return text(centre, 10, [main, real && h('tspan.real', null, ` ${real}`)], `middle semibold ${index <= last ? 'fill-ink-2' : 'fill-ink-3'}`, 14);
       const size = narrow ? 11.5 : index > 9 ? 12 : 13;
       const label = textWidth(`token ${index}`, size) < cellWidth + 4 ? `token ${index}` : String(index);
       return pill(centre, 10, cellWidth + (index > 9 ? 2 : 0), label, size);
@@ -241,17 +246,18 @@ const selection = ({ x, y, width, height }) => rect(x - 1.5, y - 1.5, width + 3,
  * @param {number} index
  * @param {Box} box
  */
-function drawCell({ cellOf, lease, cell: chosen, select }, node, index, box) {
+function drawCell({ cellOf, lease, cell: chosen, select, paper }, node, index, box) {
   const { x, y, width, height } = box;
   const cell = cellOf(node, index);
   if (!cell) return h('g', null, rect(x, y, width, height, 5, 'fill-sunk'));
   const selected = chosen?.node === node.id && chosen.index === index;
+  const label = paper && (index <= paper.shared ? 1 : cell.term - paper.termShift);
   return h('g.cell', {
-    'data-index': index, class: [cell.uncommitted && 'uncommitted', cell.conflicts && 'conflict'].filter(Boolean).join(' '),
+    'data-index': index, 'data-term': cell.term, class: [cell.uncommitted && 'uncommitted', cell.conflicts && 'conflict'].filter(Boolean).join(' '),
     onclick: () => select(selected ? null : { node: node.id, index }),
   },
   cell.term
-    ? logCell(box, { ...cell, highlighted: index === lease?.token && !cell.conflicts })
+    ? logCell(box, { ...cell, label, highlighted: index === lease?.token && !cell.conflicts })
     : [rect(x, y, width, height, 5, 'fill-pick'), text(x + width / 2, y + height / 2, '?', 'middle semibold fill-ink-3', 15)],
   cell.conflicts && (width < 54 ? at(x + width - 5, y + 5, conflictMark(0, 0), '', 0.85) : conflictMark(x + width - 8, y + 6)),
   selected && selection(box));

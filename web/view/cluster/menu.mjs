@@ -1,17 +1,19 @@
 // The menu of a node: crash, pause, isolate or promote it, drive it in manual mode, and undo that.
 
 import { failureText } from '../../model/words.mjs';
+import { faultCommand, nodeCommand } from '../../net/commands.mjs';
 import { cut, heal } from '../../net/faults.mjs';
 import { compact, timeOut } from '../../net/manual.mjs';
-import { userText } from '../controls.mjs';
+import { shellCommand, userText } from '../controls.mjs';
 import { copy } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
+import { askToAcquireAt } from '../leases/actions.mjs';
 import { icon } from '../shapes.mjs';
 import { figureOf } from './figure.mjs';
-import { askToCut, askToLimit, limitsText, linkedPeers, scriptCommand } from './links.mjs';
+import { askToCut, askToLimit, limitsText, linkedPeers } from './links.mjs';
 
 /** @import { App } from '../../app.mjs' */
-/** @import { NodeView } from '../../model/cluster.mjs' */
+/** @import { Cluster, NodeView } from '../../model/cluster.mjs' */
 /** @import { Result } from '../../net/api.mjs' */
 /** @import { Icon } from '../shapes.mjs' */
 
@@ -23,7 +25,7 @@ import { askToCut, askToLimit, limitsText, linkedPeers, scriptCommand } from './
  * @property {string} detail
  * @property {() => Promise<Result<unknown>>} [send]
  * @property {() => unknown} [open]
- * @property {string} [command] The shell command that does the same.
+ * @property {string} [command] The shell command that does the same. The menu shows it.
  */
 
 export const menuWidth = 280;
@@ -31,20 +33,23 @@ export const menuWidth = 280;
 // The Nodes card begins at most this far below the top of the view.
 const tallestGuide = 190;
 
+/** @type {(app: App, faults: Cluster['faults']) => Promise<Result<unknown>>} */
+const lift = ({ api, transcript }, faults) => transcript.addAction(transcript.healCommands(faults), heal(api, faults));
+
 /**
  * @param {App} app
  * @param {NodeView} node
  * @returns {Item[]}
  */
 function itemsOf(app, node) {
-  const { api, poller, cluster } = app;
+  const { api, poller, cluster, transcript } = app;
   const { id, presence } = node;
   /** @type {(icon: Icon, name: string, detail: string, action: 'kill' | 'pause' | 'resume' | 'start') => Item} */
   const control = (symbol, name, detail, action) => {
     // The last running node could crash itself, but then the web UI could neither confirm nor undo that.
     const operator = poller.operatorFor(id);
-    if (operator && operator !== id) return { icon: symbol, name, detail, send: () => poller.control(id, action) };
-    const command = scriptCommand(node, action);
+    const command = nodeCommand(api, action, id, operator === id ? undefined : operator);
+    if (operator && operator !== id) return { icon: symbol, name, detail, send: () => transcript.addAction(command, poller.control(id, action)) };
     if (command) return { icon: symbol, name, detail: 'Click to copy the command', command };
     return { icon: symbol, name, detail: operator ? 'Requires another running node' : 'Requires --lab-control' };
   };
@@ -57,10 +62,12 @@ function itemsOf(app, node) {
 
   const faults = cluster.faults.filter(({ node: owner, fault }) => fault.fault !== 'entry_limit' && (owner === id || fault.peers?.includes(id)));
   const others = faults.filter(({ fault }) => fault.fault !== 'cut').map(({ fault }) => fault.fault);
+  // The cluster command isolate would replace all other cuts, and would outlast a restart of the node.
+  const isolate = () => transcript.addAction(faultCommand(api, id, { fault: 'cut' }), cut(api, id));
   /** @type {Item} */
-  let links = { icon: 'isolate', name: 'Isolate', detail: 'Cut its links to all other nodes', send: () => cut(api, id) };
+  let links = { icon: 'isolate', name: 'Isolate', detail: 'Cut its links to all other nodes', send: isolate };
   if (!node.status?.lab) links = { icon: 'isolate', name: 'Isolate', detail: presence === 'up' ? 'Requires --lab' : 'The browser cannot reach it' };
-  if (faults.length > 0) links = { icon: 'isolate', name: 'Reconnect', detail: 'Restore its links', send: () => heal(api, faults) };
+  if (faults.length > 0) links = { icon: 'isolate', name: 'Reconnect', detail: 'Restore its links', send: () => lift(app, faults) };
   if (others.length > 0) links = { ...links, name: 'Heal', detail: `End its faults: ${[...new Set(others)].join(', ')}` };
 
   /** @type {Item[]} */
@@ -82,24 +89,27 @@ function itemsOf(app, node) {
  * @returns {Item[]}
  */
 function manualItems(app, node) {
-  const { api, cluster } = app;
+  const { api, cluster, transcript } = app;
   const { id, status } = node;
   /** @type {Item[]} */
   const items = [];
   if (node.voter && node.role !== 'leader') {
-    items.push({ icon: 'timer', name: 'Time out now', detail: `Start an election for term ${node.term + 1}`, send: () => timeOut(api, id), command: scriptCommand(node, 'timeout') });
+    const command = nodeCommand(api, 'timeout', id);
+    items.push({ icon: 'timer', name: 'Time out now', detail: `Start an election for term ${node.term + 1}`, send: () => transcript.addAction(command, timeOut(api, id)), command });
   }
+  items.push({ icon: 'plus', name: 'Acquire here…', detail: 'Send this node a request', open: () => askToAcquireAt(app, id) });
   if (cluster.nodes.length > 1) items.push({ icon: 'limit', name: 'Send entries up to…', detail: 'Hold back the later entries', open: () => askToLimit(app, node) });
   const limits = cluster.faults.filter((span) => span.node === id && span.fault.fault === 'entry_limit');
-  if (limits.length > 0) items.push({ icon: 'go', name: 'Send all entries', detail: `Now ${limitsText(cluster, node)}`, send: () => heal(api, limits) });
+  if (limits.length > 0) items.push({ icon: 'go', name: 'Send all entries', detail: `Now ${limitsText(cluster, node)}`, send: () => lift(app, limits) });
   const snapshot = /** @type {const} */ ({ icon: 'compact', name: 'Take a snapshot' });
   if (!status || status.applied_index <= (status.snapshot_index ?? 0)) return [...items, { ...snapshot, detail: 'It has applied no new entry' }];
+  const command = nodeCommand(api, 'compact', id);
   const send = async () => {
-    const result = await compact(api, id);
+    const result = await transcript.addAction(command, compact(api, id));
     if (result.ok) app.notify(`${id} has replaced its entries up to index ${result.body.snapshot_index} with a snapshot.`);
     return result;
   };
-  return [...items, { ...snapshot, detail: 'Discard its applied entries', send, command: scriptCommand(node, 'compact') }];
+  return [...items, { ...snapshot, detail: 'Discard its applied entries', send, command }];
 }
 
 /** @param {Item} item */
@@ -139,15 +149,17 @@ export function nodeMenu(app, node, corner, close) {
     perform(app, item);
   };
   const items = itemsOf(app, node);
+  const mirror = node.id === app.api.home && app.cluster.nodes.find((other) => other.id !== node.id && other.presence === 'up');
   // A long menu moves up, so that it ends inside the window. The heights are those of style/cluster.css.
-  const height = items.reduce((sum, item) => sum + (item.command ? 62 : 48), 52);
+  const height = items.reduce((sum, item) => sum + (item.command ? 48 + 14 * Math.min(2, Math.ceil(item.command.length / 32)) : 48), mirror ? 90 : 52);
   const top = app.layout.narrow ? corner.y : Math.min(corner.y, app.layout.height - tallestGuide - height);
   return [
     h('div.backdrop', { key: 'backdrop', onclick: () => close(false) }),
     h('div.menu', { key: node.id, style: { left: `${corner.x}px`, top: `${top}px` }, tabindex: -1, onkeydown },
-      h('p', null, h('b', null, userText(node.id)), h('span.dim', null, ` · ${figureOf(node, app.cluster).title} · ${node.address}`)),
+      h('p', null, h('b', null, userText(node.id)), h('span.dim', null, ` · ${figureOf(node, app.cluster).title} · ${node.address}`),
+        mirror && h('small', null, `It serves this page. While it is down, use ${mirror.address}.`)),
       h('div', { role: 'menu', tabindex: -1, 'aria-label': `Actions for ${node.id}` }, items.map((item) => h('button', {
         key: item.name, type: 'button', role: 'menuitem', class: item.icon === 'crash' && 'bad', 'aria-disabled': !isEnabled(item), onclick: () => choose(item),
-      }, icon(item.icon), h('span', null, h('b', null, item.name), h('small', null, item.detail), item.command && h('code', null, item.command)))))),
+      }, icon(item.icon), h('span', null, h('b', null, item.name), h('small', null, item.detail), item.command && shellCommand(item.command)))))),
   ];
 }

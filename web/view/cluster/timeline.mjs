@@ -7,7 +7,7 @@ import { boundOf, lastElection, milestones } from '../../model/milestones.mjs';
 import { slowdowns } from '../../model/player.mjs';
 import { positionOf, timeAt } from '../../model/recording.mjs';
 import { duration, number } from '../../model/words.mjs';
-import { labAdvice } from '../../scenarios/raft.mjs';
+import { labAdvice } from '../../net/commands.mjs';
 import { button, cardHead, iconButton, segments } from '../controls.mjs';
 import { showDialog } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
@@ -52,7 +52,7 @@ function liveControls(app) {
     const election = lastElection(milestones(app.history, performance.now()));
     const obstacle = cluster.lab
       ? `The traces contain no election. ${cluster.manual ? 'Click a node and choose “Time out now”.' : 'Crash the leader, or make another node the leader.'}`
-      : `A replay needs the messages of Raft, which nodes record only with --lab. ${labAdvice}`;
+      : `A replay needs the messages of Raft, which nodes record only with --lab. ${labAdvice(app.api)}`;
     if (!election) return showDialog({ title: 'Replay last election', body: h('p', null, obstacle) });
     player.replayElection(election);
     return app.focus('.play');

@@ -13,6 +13,7 @@ import { menuWidth, nodeMenu } from './menu.mjs';
 import { nodesCard } from './nodes.mjs';
 import { arrange } from './places.mjs';
 import { timelineCard } from './timeline.mjs';
+import { transcriptCard } from './transcript.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Cluster } from '../../model/cluster.mjs' */
@@ -112,25 +113,28 @@ export class ClusterView {
     const moment = [app.revision, player.recording ? player.t : Math.floor(app.now / 150)];
     const map = this.#nodes(cluster, sizes.map, first);
     const guide = first ? welcome(app) : guideBar(app);
+    const free = app.cluster.manual && !app.run;
+    const timeWidth = sizes.time[0] - (free && !layout.narrow ? 532 : 0);
     // Building all cards in one frame would block the page for too long, so they appear one by one.
     if (frame < 2) app.redraw();
-    return h('div.cluster-grid', { style: { 'grid-template-rows': sizes.rows || undefined } },
+    return h('div.cluster-grid', { class: free && 'free', style: { 'grid-template-rows': sizes.rows || undefined } },
       layout.narrow && !first && !app.run ? [map, guide] : [guide, map],
       frame > 0 && this.#cache.logs(moment, () => this.#logs(cluster, sizes.logs, first)),
       frame > 1 && this.#cache.leases(moment, () => leaseCard(app, {
         cluster, live: player.live, first, selected: app.selectedLease?.name ?? '',
         select: (lease) => { [app.selectedLease, this.#cell] = [lease, null]; },
       })),
-      frame > 1 && timelineCard(app, sizes.time[0], sizes.time[1], this.#cache.lanes));
+      frame > 1 && free && transcriptCard(app),
+      frame > 1 && timelineCard(app, timeWidth, sizes.time[1], this.#cache.lanes));
   }
 
   /** An empty, healthy cluster shows the welcome, until anything happens to it. */
   #isFirstVisit() {
-    const { cluster: { leader, nodes, faults }, history, run, player } = this.app;
+    const { cluster: { leader, nodes, faults }, history, run, player, transcript } = this.app;
     const status = leader?.status;
     if (this.#greeted === history.life) return false;
     const troubled = faults.length > 0 || nodes.some(({ presence }) => presence !== 'up' && presence !== 'unknown');
-    if (run || !player.live || status?.leases || (status && troubled && status.uptime_ms > 3000)) this.#greeted = history.life;
+    if (run || transcript.isPlaying || !player.live || status?.leases || (status && troubled && status.uptime_ms > 3000)) this.#greeted = history.life;
     return this.#greeted !== history.life && Boolean(status);
   }
 
@@ -196,6 +200,7 @@ export class ClusterView {
       ballot: recording ? currentBallot(recording.ballots, cluster) : standingBallot(history, cluster),
       replication: replicationOf(history, cluster, recording?.messages),
       scripted: Boolean(app.run?.scenario.manual),
+      paper: app.run?.paper,
       detailed: cluster.manual || !player.live,
       cellOf: cellFinder([history, app.history], cluster, cluster.t),
       lease: app.selectedLease,

@@ -2,6 +2,7 @@
 
 import { minSpan, storyAt, windowOf } from '../../model/fencing.mjs';
 import { isName, nameRule } from '../../model/names.mjs';
+import { program, serverFlag } from '../../net/commands.mjs';
 import { clientNames, demoName } from '../../net/fencing.mjs';
 import { button, cardHead, toggle, userText } from '../controls.mjs';
 import { formField, showDialog } from '../dialogs.mjs';
@@ -63,7 +64,7 @@ function cards(app, invalidLink) {
       cardHead('Belief and truth over time',
         invalidLink ? h('span.bad', null, 'The link contains an invalid name.') : subjectLine(app, recording.watch.subject),
         chartButtons(app, empty)),
-      empty ? emptyChart() : lanes(story, frame)),
+      empty ? emptyChart(app) : lanes(story, frame)),
     logStrip(app, story),
   ];
 }
@@ -183,7 +184,8 @@ function askForSubject(app) {
   });
 }
 
-const emptyChart = () => h('div.empty-chart', null,
+/** @param {App} app */
+const emptyChart = ({ api }) => h('div.empty-chart', null,
   h('h3', null, 'A client can believe that it holds a lease that it has lost.'),
   h('p', null, 'Start the scenario “Freeze a client”, or add clients and freeze one yourself. You can also run a client in a terminal, and this view will follow it:'),
-  h('code.command', null, 'leasehold hold --holder alice --ttl 2s --count pages jobs/count'));
+  h('code.command', null, `${program(api)} hold ${serverFlag(api)} --holder alice --ttl 2s --count pages jobs/count`));

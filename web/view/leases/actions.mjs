@@ -2,7 +2,11 @@
 
 import { readerSlots } from '../../model/leases.mjs';
 import { count, failureText } from '../../model/words.mjs';
+import { curl } from '../../net/commands.mjs';
 import { longestWait, maxWaits } from '../../net/leaseclient.mjs';
+import { manualTTL } from '../../net/manual.mjs';
+import { responseText } from '../../net/transcript.mjs';
+import { capitalize } from '../cluster/figure.mjs';
 import { userText } from '../controls.mjs';
 import { formField, showDialog } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
@@ -60,7 +64,8 @@ export async function acquire(app, fields, onAcquired) {
       resolve();
     };
     const outcome = patience > 0 ? app.leaseClient.acquireOrWait(request, patience, onQueued) : app.leaseClient.acquire(request);
-    outcome.then((result) => {
+    const listed = { ...request, value: request.value || undefined, lock_delay_ms: request.lock_delay_ms || undefined, wait_ms: patience || undefined };
+    app.transcript.addRequest(app.api.leader(), 'acquire', listed, outcome).then((result) => {
       if (result?.ok) {
         if (queued) announce(result.body);
         else onAcquired({ name: result.body.name, token: result.body.token });
@@ -107,13 +112,43 @@ export function askToAcquire(app, onAcquired, name) {
 }
 
 /**
+ * Shows the dialog that sends an acquire to one node, whatever its role. It closes without waiting for the response.
+ * @param {App} app
+ * @param {string} id
+ */
+export function askToAcquireAt(app, id) {
+  const { api, leaseClient, transcript } = app;
+  const requestOf = (/** @type {Record<string, string>} */ { name = '', holder = '' }) => ({ name: name.trim(), holder: holder.trim(), ttl_ms: manualTTL });
+  const unused = sampleHolders.find((sample) => !transcript.lines.some((line) => line.includes(`"${sample}"`)));
+  return showDialog({
+    title: `Send an acquire to ${id}`,
+    body: [
+      h('p', null, `Only ${id} receives the request, even if another node leads. The lease lasts for a day. You can continue while the client waits for the response.`),
+      acquireFields('demo/db', unused ?? 'grace').slice(0, 2),
+    ],
+    command: (fields) => curl(api, id, '/v1/acquire', { body: requestOf(fields) }),
+    confirm: 'Send',
+    submit(fields) {
+      if (transcript.inFlight > maxWaits) return 'Browsers limit their connections, so wait until one of your requests has its response.';
+      const request = requestOf(fields);
+      transcript.addRequest(id, 'acquire', request, leaseClient.acquire(request, id)).then((result) => app.notify(
+        `${inSentence(request.holder)} got ${responseText(result)} from ${id}. ${result.ok ? '' : capitalize(result.body.detail.replace(/\.?$/, '.'))}`, { bad: !result.ok }));
+      return '';
+    },
+  });
+}
+
+/** @type {(app: App, route: string, body: object) => Promise<import('../../net/api.mjs').Result<unknown>>} */
+const sendToLeader = ({ api, transcript }, route, body) => transcript.addRequest(api.leader(), route, body, api.requestLeader(`/v1/${route}`, { body }));
+
+/**
  * Renews or releases a lease as its holder.
  * @param {App} app
  * @param {'renew' | 'release'} action
  * @param {LeaseState} lease
  */
 export async function actAsHolder(app, action, { name, holder, token }) {
-  const result = await app.api.requestLeader(`/v1/${action}`, { body: { name, holder, token } });
+  const result = await sendToLeader(app, action, { name, holder, token });
   if (result.ok) app.notify(`${inSentence(holder)} ${action === 'renew' ? 'renewed' : 'released'} ${inSentence(name)}.`);
   else app.notify(failureText(result.body), { bad: true });
 }
@@ -137,7 +172,7 @@ export function askToRevoke(app, { name, holder, token }) {
     danger: true,
     submit: async ({ reason }) => {
       if (app.history.life !== life) return 'The cluster has been recreated or restored since this dialog was opened, so nothing was revoked.';
-      const result = await app.api.requestLeader('/v1/revoke', { body: { name, token, reason } });
+      const result = await sendToLeader(app, 'revoke', { name, token, reason });
       return result.ok ? app.notify(`Token ${token} of ${inSentence(name)} was revoked.`) : failureText(result.body);
     },
   });
