@@ -120,12 +120,6 @@ func TestStart_NoticesARebuiltProgram(t *testing.T) {
 	expectNoWarning(c.do(t, "restart"))
 }
 
-func TestStart_RefusesTLSBeforeItStartsAnything(t *testing.T) {
-	c := newCluster(t)
-	c.withFlags(t, "--tls-cert a --tls-key b --tls-ca c", "start").expect(t, 1, "cannot control nodes that use TLS")
-	c.holdsOnly(t)
-}
-
 func TestMake_RestoresThePermissionToExecute(t *testing.T) {
 	sh := shell{dir: t.TempDir(), env: []string{"MAKEFLAGS="}}
 	repository, err := filepath.Abs("..")

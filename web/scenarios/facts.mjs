@@ -35,7 +35,7 @@ const facts = {
   campaigns: hasRole('candidate', 'is|are a| candidate|candidates in'),
   ends: (node, [index]) => node.lastIndex === Number(index) && `has|have no entry after entry ${index}`,
   commits: (node, [index]) => node.commit >= Number(index) && `has|have committed entry ${index}`,
-  doubts: (node, [index]) => node.commit < Number(index) && `has|have not committed entry ${index}`,
+  doubts: (node, [index]) => node.commit < Number(index) && `does|do not know entry ${index} to be committed`,
   compacts: ({ snapshot, status }) => snapshot && snapshot.replaced === status?.snapshot_index && `has|have a snapshot up to entry ${snapshot.index}`,
 
   stores(node, [index, term, holder], history) {

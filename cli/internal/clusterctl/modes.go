@@ -61,13 +61,10 @@ func (c *cluster) checkSameModes(procs processSet) error {
 	return failf("the cluster is already running in another mode. To switch: %s", c.command("restart"+options))
 }
 
-// checkModes fails if a node with these flags could not be controlled, or could not run in the cluster's modes.
+// checkModes fails if a node with these flags could not run in the cluster's modes.
 func (c *cluster) checkModes(flags flagList) error {
 	if _, given := flags.boolean(manualFlag); given {
 		return failf("manual mode applies to the whole cluster, so remove --%s from LEASEHOLD_SERVE_FLAGS, and add --manual or --no-manual to the command instead", manualFlag)
-	}
-	if flags.value("tls-cert") != "" {
-		return failf("%s cannot control nodes that use TLS. Remove the TLS flags from LEASEHOLD_SERVE_FLAGS, or start each node with: %s serve", c.self(), c.program())
 	}
 	if c.willBe(slow) && flags.value("heartbeat-timeout")+flags.value("election-timeout") != "" {
 		return failf("slow mode and LEASEHOLD_SERVE_FLAGS both set the election timeouts. Remove the timeouts from the variable, or start the cluster with --no-slow.")

@@ -96,12 +96,15 @@ func isContinued(line string) bool {
 // isPlay reports whether a command does more than stop the cluster, which precedes a wipe.
 func isPlay(c command) bool { return !slices.Equal(c.args, []string{"cluster", "stop"}) }
 
-var assignment = regexp.MustCompile(`^\w+=`)
+var (
+	assignment            = regexp.MustCompile(`^\w+=`)
+	powerShellAssignments = regexp.MustCompile(`^(\$env:LEASEHOLD_CLUSTER_DIR=('[^']*')+; *)+`)
+)
 
 // parseLine returns nil for a line that has no effect on the nodes. isFirst reports whether the play has
 // yet to begin.
 func parseLine(line string, isFirst bool) (*command, error) {
-	words, err := splitWords(line)
+	words, err := splitWords(powerShellAssignments.ReplaceAllString(line, ""))
 	if err != nil {
 		return nil, err
 	}

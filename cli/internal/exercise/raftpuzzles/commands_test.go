@@ -36,7 +36,7 @@ func TestReadCommands_AcceptsCommandsAsTheyArePrinted(t *testing.T) {
 		"timeout n1":                                    "cluster timeout n1",
 		"$ ./scripts/cluster.sh limit n1 4 n2,n3 # why": "cluster limit n1 4 n2,n3",
 		"LEASEHOLD_CLUSTER_DIR='/a b' bin/leasehold cluster kill leader follower": "cluster kill leader follower",
-		`.\bin\leasehold.exe cluster heal`:                                        "cluster heal",
+		`$env:LEASEHOLD_CLUSTER_DIR='C:\a'; .\bin\leasehold.exe cluster heal`:     "cluster heal",
 		"make build wipe\nscripts/cluster.sh start 5 --manual\nmake status":       "cluster start 5 --manual",
 		"leasehold fault cut --peers n2 --for 5s --server 127.0.0.1:9003":         "n3 fault cut --for 24h --peers n2",
 		"leasehold fault heal f2 --server=https://example.org/nodes/n4":           "n4 fault heal f2",

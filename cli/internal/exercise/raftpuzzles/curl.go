@@ -20,7 +20,7 @@ var (
 	curlData    = []string{"-d", "--data", "--data-raw", "--json"}
 
 	// allowedPath excludes the routes that could change the members or the mode, or inject other faults.
-	allowedPath = regexp.MustCompile(`^/v1/(acquire|renew|release|timeout|compact|status|log|cluster|leases(/[\w/-][\w./:~-]*)?)(\?[\w=&./%-]*)?$`)
+	allowedPath = regexp.MustCompile(`^/v1/(acquire|renew|release|revoke|timeout|compact|status|log|cluster|leases(/[\w/-][\w./:~-]*)?)(\?[\w=&./%-]*)?$`)
 )
 
 func parseCurl(args []string) (*command, error) {
