@@ -225,7 +225,7 @@ func TestFigure8Scenario_PlaysBothEndingsThroughAGateway(t *testing.T) {
 	s.waitForText(".guide .aside", strings.TrimPrefix(gateway, "http://")+"/nodes/n1/v1/acquire")
 	s.step("figure-8-1", "The outcome is unknown", "alice was told 504 outcome_unknown", "n1 and n2 store entry #4 of term @2")
 	s.step("figure-8-2", "Yes", "n5 stores entry #4 of term @3")
-	s.predict("figure-8-3", "Yes", "You predicted “Yes, three are a majority”", "n1, n2 and n3 have not committed entry #4", "commit index of n1 is 0")
+	s.predict("figure-8-3", "Yes", "You predicted “Yes, three are a majority”", "n1, n2 and n3 do not know entry #4 to be committed", "commit index of n1 is 0")
 	s.waitForText(".guide .aside", s.shifted("store entry 2 (#4) of term 2 (@2)"))
 	s.checkFigure("n1", "1", "2", "4")
 	s.checkFigure("n5", "1", "3")

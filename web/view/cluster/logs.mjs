@@ -251,13 +251,14 @@ function drawCell({ cellOf, lease, cell: chosen, select, paper }, node, index, b
   const cell = cellOf(node, index);
   if (!cell) return h('g', null, rect(x, y, width, height, 5, 'fill-sunk'));
   const selected = chosen?.node === node.id && chosen.index === index;
-  const label = paper && (index <= paper.shared ? 1 : cell.term - paper.termShift);
+  const isShared = paper && index <= paper.shared; // these entries look alike, whatever their real terms are
+  const label = paper && (isShared ? 1 : cell.term - paper.termShift);
   return h('g.cell', {
     'data-index': index, 'data-term': cell.term, class: [cell.uncommitted && 'uncommitted', cell.conflicts && 'conflict'].filter(Boolean).join(' '),
     onclick: () => select(selected ? null : { node: node.id, index }),
   },
   cell.term
-    ? logCell(box, { ...cell, label, highlighted: index === lease?.token && !cell.conflicts })
+    ? logCell(box, { ...cell, term: isShared ? 1 : cell.term, label, highlighted: index === lease?.token && !cell.conflicts })
     : [rect(x, y, width, height, 5, 'fill-pick'), text(x + width / 2, y + height / 2, '?', 'middle semibold fill-ink-3', 15)],
   cell.conflicts && (width < 54 ? at(x + width - 5, y + 5, conflictMark(0, 0), '', 0.85) : conflictMark(x + width - 8, y + 6)),
   selected && selection(box));
