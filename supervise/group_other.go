@@ -34,7 +34,8 @@ import (
 //   - The guard dies by its own KILL to the group. It sends that signal last, and the monitor then kills
 //     and scans until nothing is left. Only the monitor reports that the job is gone.
 //   - Exec is killed, so both helpers kill the job, and the monitor may kill the guard first. Each helper
-//     has its own scans for that reason.
+//     has its own scans for that reason, and freezes the job before it kills any process.
+//   - A helper is paused, and the ID of a known process is reused. A scan compares the start times.
 
 // The requests for the settings of a terminal.
 const getSettings, setSettings = unix.TIOCGETA, unix.TIOCSETA

@@ -45,7 +45,10 @@ func table() (live []Member) {
 	procs, _ := unix.SysctlKinfoProcSlice("kern.proc.all")
 	for _, p := range procs {
 		if p.Proc.P_stat != stateZombie {
-			live = append(live, Member{int(p.Proc.P_pid), int(p.Eproc.Ppid), int(p.Eproc.Pgid), unix.ByteSliceToString(p.Proc.P_comm[:])})
+			live = append(live, Member{
+				PID: int(p.Proc.P_pid), Parent: int(p.Eproc.Ppid), Group: int(p.Eproc.Pgid),
+				Name: unix.ByteSliceToString(p.Proc.P_comm[:]), started: p.Proc.P_starttime.Nano(),
+			})
 		}
 	}
 	return live

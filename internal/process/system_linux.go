@@ -2,7 +2,6 @@ package process
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -47,11 +46,16 @@ func table() (live []Member) {
 	pids, _ := allPIDs()
 	for _, pid := range pids {
 		stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-		p, state, end := Member{PID: pid}, "", bytes.LastIndexByte(stat, ')')
-		if _, err := fmt.Sscan(string(stat[end+1:]), &state, &p.Parent, &p.Group); err == nil && state != "Z" {
-			p.Name = string(stat[bytes.IndexByte(stat, '(')+1 : end])
-			live = append(live, p)
+		end := bytes.LastIndexByte(stat, ')')
+		fields := strings.Fields(string(stat[end+1:]))
+		if len(fields) < 20 || fields[0] == "Z" {
+			continue
 		}
+		p := Member{PID: pid, Name: string(stat[bytes.IndexByte(stat, '(')+1 : end])}
+		p.Parent, _ = strconv.Atoi(fields[1])
+		p.Group, _ = strconv.Atoi(fields[2])
+		p.started, _ = strconv.ParseInt(fields[19], 10, 64)
+		live = append(live, p)
 	}
 	return live
 }

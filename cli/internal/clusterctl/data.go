@@ -11,9 +11,9 @@ import (
 	"leasehold/internal/process"
 )
 
-// This file tells the files of a node from the files of the user, which are never deleted. Hidden files,
-// such as those that macOS leaves everywhere, are the exception: they would keep the directories that a node
-// has created from being deleted, and a new node would take those directories for damaged data.
+// This file tells the files of a node from the files of the user, which are never deleted. The hidden
+// files that macOS leaves everywhere are the exception: they would keep the directories that a node has
+// created from being deleted, and a new node would take those directories for damaged data.
 
 const snapshotDir = "snapshots/[0-9]*-[0-9]*-[0-9]*"
 
@@ -21,7 +21,7 @@ const snapshotDir = "snapshots/[0-9]*-[0-9]*-[0-9]*"
 // last, because it identifies the other files as the node's data.
 var (
 	dataFiles   = []string{snapshotDir + "/meta.json", snapshotDir + "/state.bin", "log/*-*.wal", "raft.db", ".raft.db-*", ".node.json-*", "node.json"}
-	hiddenFiles = []string{snapshotDir + "/.*", "snapshots/.*", "log/.*"}
+	hiddenFiles = []string{snapshotDir + "/.DS_Store", "snapshots/.DS_Store", "log/.DS_Store", snapshotDir + "/._*", "snapshots/._*", "log/._*"}
 	dataDirs    = []string{snapshotDir, "snapshots", "log"}
 )
 

@@ -162,8 +162,13 @@ func (c *cluster) serveFlags(s settings) (flags flagList) {
 	}
 	if s.flags.allowsLab() {
 		flags = append(flags, "--lab")
-		if c.supports("lab-control") && isExecutable(c.executable) {
-			flags = append(flags, "--lab-control", c.executable)
+		// The wrapper builds a missing program, but Windows would run it through a shell that interprets its arguments.
+		control := c.wrapper
+		if onWindows || !isExecutable(control) {
+			control = c.executable
+		}
+		if c.supports("lab-control") && isExecutable(control) {
+			flags = append(flags, "--lab-control", control)
 		}
 	}
 	return append(flags, s.flags...)
