@@ -5,7 +5,7 @@
 // All times are milliseconds on the browser's monotonic clock, unless a comment says otherwise.
 
 import { addEntries, addStored, forgetEntries } from './log.mjs';
-import { addOutage, addRunning, precision, settleOutages } from './outages.mjs';
+import { addOutage, addRunning, outageAt, precision, settleOutages } from './outages.mjs';
 import { addCompaction } from './snapshots.mjs';
 import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './steps.mjs';
 
@@ -24,7 +24,7 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  * @property {boolean} responds Whether the latest poll succeeded.
  * @property {Boot[]} boots Oldest first.
  * @property {Outage[]} outages Oldest first.
- * @property {Parameters<typeof addOutage>[2][]} commands The kills and pauses in other nodes' traces that are not outages yet.
+ * @property {{state?: Silence, earliest: number, latest: number}[]} commands The kills, pauses and starts in other nodes' traces that have not been applied yet. A start has no state.
  * @property {Log} log
  * @property {Compaction[]} compactions Oldest first.
  */
@@ -192,6 +192,9 @@ function setMembers(history, members, at) {
  * @param {Extract<Report, {type: 'poll'}>} report
  */
 function addPoll(history, { sentAt, status, only, trace }) {
+  // A term never falls, so this node has been wiped. A cluster that has committed nothing has no ID to show that.
+  const isWiped = !history.life && status.term === 1 && (history.nodes.get(status.id)?.status?.term ?? 0) > 1;
+  if (isWiped) Object.assign(history, newHistory());
   history.only = only ? status.id : '';
   const knowsMembers = history.memberships.length > 0;
   if (knowsMembers && !history.nodes.has(status.id) && lifeOf(status) === history.life) return;
@@ -220,13 +223,17 @@ function addPoll(history, { sentAt, status, only, trace }) {
 }
 
 /**
- * Turns the kills and pauses of a node into outages. After a reload they may be long past, so this
+ * Turns the kills, pauses and starts of a node into outages. After a reload they may be long past, so this
  * must wait until the node or the process control has reported on the present.
  * @param {History} history
  * @param {NodeHistory} node
  */
 function addCommands(history, node) {
-  for (const command of node.commands.splice(0)) addOutage(history, node, command);
+  for (const { state, earliest, latest } of node.commands.splice(0).sort((a, b) => a.latest - b.latest)) {
+    const outage = outageAt(node, latest);
+    if (state) addOutage(history, node, { state, earliest, latest, commanded: true });
+    else if (outage?.state === 'crashed') outage.to = latest; // the trace of the started process may have been lost since
+  }
 }
 
 /**
@@ -248,8 +255,8 @@ function addTracePage(history, node, { body, sentAt, at }) {
     if (traced?.type !== 'control' || !traced.success) continue;
     const [target, state] = [history.nodes.get(traced.peer ?? ''), silences[traced.action ?? '']];
     const earliest = (traced.began_us ?? 0) / 1000 + boot.offset;
-    if (!target || !state) continue;
-    target.commands.push({ state, earliest, latest: ms + boot.offset, commanded: true });
+    if (!target || (!state && traced.action !== 'start')) continue;
+    target.commands.push({ state, earliest, latest: ms + boot.offset });
     if (target.boots.length > 0 || target.outages.some((outage) => outage.confirmed !== undefined)) addCommands(history, target);
   }
   return steps.length > 0 ? steps[0].ms + boot.offset : undefined;

@@ -139,6 +139,7 @@ export function oldEntryOnMajority({ nodes, leader, majority }, cellOf) {
     const term = cellOf(leader, index)?.term;
     if (!term) return null;
     const holders = voters.filter((node) => cellOf(node, index)?.term === term).length;
+    if (holders === nodes.filter((node) => node.voter).length) return null; // no leader can lack the entry
     if (holders >= majority) return term < leader.term ? { index, term, holders } : null;
   }
   return null;

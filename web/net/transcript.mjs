@@ -44,7 +44,8 @@ export class Transcript {
     const { life, nodes } = this.api.history;
     const { life: known, changedAt, entries } = this.#state;
     const isYounger = [...nodes.values()].every(({ status, statusAt }) => status && absolute(statusAt - status.uptime_ms) > changedAt);
-    const isWiped = entries.length > 0 && isYounger && this.#isNew();
+    const isEmpty = entries.length === 0 && !known;
+    const isWiped = !isEmpty && isYounger && this.#isNew();
     if (isWiped || (life && known && life !== known)) this.#save({ life, entries: [] });
     else if (life && !known) this.#save({ life });
   }

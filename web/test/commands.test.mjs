@@ -136,6 +136,26 @@ test('the list starts anew for another cluster, whether or not that cluster has 
   assert.deepEqual(transcript.lines, []);
 });
 
+test('the list keeps the first action after the wipe of a cluster that it had no commands for', async (t) => {
+  const { transcript, poll } = open(t);
+  poll({ term: 2, cluster_id: 'a' });
+  poll({ uptime_ms: 100 });
+  await transcript.addAction('timeout', Promise.resolve(ok));
+  poll({ term: 2, cluster_id: 'b' });
+  assert.deepEqual(transcript.lines, ['timeout']);
+});
+
+test('the history starts anew after the wipe of a cluster that had no ID yet', (t) => {
+  const { history, poll } = open(t);
+  poll({ term: 2 });
+  const before = history.nodes.get('n1');
+  poll({ term: 2 });
+  assert.equal(history.nodes.get('n1'), before);
+  poll({ uptime_ms: 100 });
+  assert.notEqual(history.nodes.get('n1'), before);
+  assert.equal(history.nodes.size, 3);
+});
+
 test('the list says where it is incomplete', async (t) => {
   const { transcript, poll } = open(t);
   poll({ term: 2 });

@@ -175,6 +175,18 @@ test('after a reload, an old kill does not say that the node is down now', () =>
   assert.deepEqual([presence(dead, 3000), presence(dead, 60_300)], ['crashed', 'crashed']);
 });
 
+test('after a reload, a node is not shown as crashed between a start and the next kill', () => {
+  const nodes = fakeNodes(3);
+  for (const [t, action] of [[1000, 'kill'], [10_000, 'start'], [20_000, 'kill']]) {
+    nodes[0].add(t, { type: 'control', action, peer: 'n3', began_us: (t + 990) * 1000, success: true });
+  }
+  const history = newHistory();
+  record(history, nodes[0].poll(60_000, nodes.slice(1)));
+  record(history, { type: 'process', id: 'n3', state: 'dead', commanded: false, sentAt: 60_100, at: 60_200 });
+  const isCrashed = (t) => clusterAt(history, t).nodes[2].presence === 'crashed';
+  assert.deepEqual([5000, 15_000, 25_000].map(isCrashed), [true, false, true]);
+});
+
 test('the times of log entries follow a correction of the clock', () => {
   const [n1, n2] = fakeNodes(2);
   n1.append(500, 4, 2, 'acquire');
