@@ -33,8 +33,8 @@ import (
 //     from its start, and exec passes the command's process ID on to the monitor.
 //   - The guard dies by its own KILL to the group. It sends that signal last, and the monitor then kills
 //     and scans until nothing is left. Only the monitor reports that the job is gone.
-//   - Exec is killed, so both helpers kill the job, and the monitor may kill the guard first. Each helper
-//     has its own scans for that reason, and freezes the job before it kills any process.
+//   - Exec is killed, so both helpers kill the job. Each has its own scans, so the monitor lets the guard go
+//     first. A helper freezes the job before it kills any process, so the other can continue its work.
 //   - A helper is paused, and the ID of a known process is reused. A scan compares the start times.
 
 // The requests for the settings of a terminal.
@@ -114,21 +114,24 @@ func awaitDelivery() {}
 
 // signalGroup sends a signal to the group, and to the command if it has left it.
 func (g *guard) signalGroup(sig syscall.Signal) {
-	// After the command's end, its process ID may belong to another process.
-	signalGroupAnd(sig, func(pid int) bool { return pid == g.command.Process.Pid && !closed(g.ended) })
+	family.Scan()
+	_ = syscall.Kill(0, sig)
+	if closed(g.ended) {
+		return // the command's process ID may now belong to an unrelated process
+	}
+	if group, err := syscall.Getpgid(g.command.Process.Pid); err == nil && group != syscall.Getpgrp() {
+		_ = g.command.Process.Signal(sig)
+	}
 }
 
 // signalAll sends a signal to every process, once.
-func (g *guard) signalAll(sig syscall.Signal) { signalGroupAnd(sig, func(int) bool { return true }) }
-
-// signalGroupAnd sends a signal to the group, and to the chosen processes of the job outside it.
-func signalGroupAnd(sig syscall.Signal, chosen func(pid int) bool) {
+func (g *guard) signalAll(sig syscall.Signal) {
+	g.signalGroup(sig)
 	for _, p := range family.Scan() {
-		if p.Group != syscall.Getpgrp() && chosen(p.PID) {
+		if p.Group != syscall.Getpgrp() && p.PID != g.command.Process.Pid {
 			_ = syscall.Kill(p.PID, sig)
 		}
 	}
-	_ = syscall.Kill(0, sig)
 }
 
 // dying: that the guard is no more is noticed when it is reaped.
@@ -143,6 +146,7 @@ func (g *guard) killAll() (gone bool) {
 // killRemaining kills what is left of the job, and reports whether nothing is.
 func killRemaining(group int) bool {
 	defer takeTerminalBack(group)
+	awaitGuard(group)
 	family.Add(group) // the guard may have died before the first scan
 	for begun := time.Now(); time.Since(begun) < deathTimeout; time.Sleep(time.Millisecond) {
 		found := family.Kill()
@@ -151,6 +155,16 @@ func killRemaining(group int) bool {
 		}
 	}
 	return false
+}
+
+// awaitGuard gives a running guard a moment to kill the job, because it may know processes that the monitor does not.
+func awaitGuard(pid int) {
+	const limit = 100 * time.Millisecond
+	for begun := time.Now(); time.Since(begun) < limit; time.Sleep(time.Millisecond) {
+		if guard, exists := system.Find(pid); !exists || guard.Paused {
+			return
+		}
+	}
 }
 
 func ownProgram() (string, error) { return os.Executable() }

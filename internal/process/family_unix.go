@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // Member is a live process in the system's process table.
@@ -25,10 +26,14 @@ type Member struct {
 // The owner must call Scan regularly. Otherwise the family misses a process that leaves its group and loses
 // its parent.
 type Family struct {
-	mu    sync.Mutex    // guards the fields below
-	added []int         // since the last scan
-	ids   map[int]int64 // the start time of each member at the last scan, and of the founder of each group
+	mu      sync.Mutex    // guards the fields below
+	added   []int         // since the last scan
+	ids     map[int]int64 // the start time of each member at the last scan, and of the founder of each group
+	scanned time.Time
 }
+
+// longestGap is a time between two scans that is too short for the system to run through all process IDs.
+const longestGap = 2 * time.Second
 
 // Add adds a descendant that has just been started. Its group counts even if it has already exited.
 func (f *Family) Add(pid int) {
@@ -45,7 +50,7 @@ func (f *Family) Scan() (members []Member) {
 	defer f.mu.Unlock()
 	all := table()
 	known := f.find(all)
-	f.added, f.ids = nil, map[int]int64{}
+	f.added, f.ids, f.scanned = nil, map[int]int64{}, time.Now()
 	for _, p := range all {
 		if _, ok := known[p.PID]; ok && p.PID != os.Getpid() {
 			members = append(members, p)
@@ -63,10 +68,18 @@ func (f *Family) Scan() (members []Member) {
 // find returns the IDs that belong to the family, with their start times where those are known.
 func (f *Family) find(all []Member) map[int]int64 {
 	known := map[int]int64{}
-	maps.Copy(known, f.ids)
+	// If this process was paused, any ID may have been reused. A group then counts only if it still has a member.
+	if time.Since(f.scanned) < longestGap {
+		maps.Copy(known, f.ids)
+	}
 	for _, p := range all {
-		if known[p.PID] != p.started { // if this process was paused, the ID may have been reused since the last scan
+		if started, ok := f.ids[p.PID]; !ok || started != p.started {
 			delete(known, p.PID)
+			continue
+		}
+		known[p.PID] = p.started
+		if started, ok := f.ids[p.Group]; ok {
+			known[p.Group] = started
 		}
 	}
 	for _, pid := range append(f.added, os.Getpid()) {

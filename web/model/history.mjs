@@ -232,7 +232,8 @@ function addCommands(history, node) {
   for (const { state, earliest, latest } of node.commands.splice(0).sort((a, b) => a.latest - b.latest)) {
     const outage = outageAt(node, latest);
     if (state) addOutage(history, node, { state, earliest, latest, commanded: true });
-    else if (outage?.state === 'crashed') outage.to = latest; // the trace of the started process may have been lost since
+    // The trace of the started process may have been lost since. A later confirmation belongs to a later crash.
+    else if (outage?.state === 'crashed' && (outage.confirmed ?? -Infinity) < latest) outage.to = latest;
   }
 }
 

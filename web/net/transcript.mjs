@@ -67,7 +67,9 @@ export class Transcript {
   async addAction(command, response) {
     const entry = this.#add('');
     const result = await response;
-    if (result.ok) entry.text = command;
+    // Only the cluster command waits for the messages that it causes, which the next line must not overtake. A cut causes none.
+    const needsPause = /^curl | fault (?!cut )/.test(command);
+    if (result.ok) entry.text = needsPause ? `${command}\nsleep 1` : command;
     else if ([0, 502, 504].includes(result.status)) entry.text = '# Incomplete: an action got no response, and may have taken effect.';
     this.#save({ changedAt: absolute() });
     return result;

@@ -270,13 +270,17 @@ func askBehindEarlierRead(r *round) {
 	last := r.stats(r.stale).LastIndex
 	r.network.hold(func(m message) bool { return m.caller == r.stale && m.response && m.lastEntry > last })
 	earlier := r.sendLater(r.stale, get(r.name))
-	r.await("a follower has stored the entry of a get", r.network.isHolding)
+	if !r.within(time.Second, r.network.isHolding) { // A solution may serve a get without an entry.
+		r.excuse()
+		r.network.heal()
+		return
+	}
 	r.notef("network", "delays a follower's acknowledgement of the entry of that get")
 	r.replaceLeader()
 	r.offer()
 	r.network.hold(func(m message) bool { return m.callee == r.stale || m.caller == r.stale && !m.response })
 	r.notef("network", "delivers the old acknowledgement to %s", r.stale)
-	r.receive(earlier)
+	r.within(time.Second, func() bool { return len(earlier) > 0 })
 	r.awaitReaction()
 	r.judge("had been deposed", "The request shared a barrier that had been appended before the request arrived. Such a barrier proves "+
 		"only that the node was the leader at an earlier time.")
