@@ -39,6 +39,12 @@ func (p *player) choose(id, item string, buttons ...string) {
 	for _, button := range buttons {
 		p.click(button)
 	}
+	p.waitForCommand()
+}
+
+// waitForCommand waits until the list has grown. It must follow every action.
+func (p *player) waitForCommand() {
+	p.t.Helper()
 	p.waitFor("document.querySelectorAll('.transcript code:not(.dim)').length > %s", p.commands)
 	p.commands = len(p.texts(".transcript code:not(.dim)"))
 }
@@ -160,6 +166,7 @@ func TestFreePlay_LetsTheShortestLogOverwriteFourOthers(t *testing.T) {
 	p.fill("Send entries up to index", "5")
 	p.click("n5")
 	p.click("Set limit")
+	p.waitForCommand()
 	p.waitForLogs("1 2 2 4 4 6 6", "1 2 2 4 4", "1 2 2 4 4", "1 2 2 4 4", "1 5 5")
 	p.elect("n5", 7)
 	p.choose("n5", "Send all entries")

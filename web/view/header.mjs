@@ -100,9 +100,11 @@ function switchTheme() {
  */
 function leftovers(app) {
   const { nodes, faults } = app.cluster;
+  const limited = [...new Set(faults.filter(({ fault }) => fault.fault === 'entry_limit').map(({ node }) => node))];
+  const limits = `${limited.length > 1 ? 'limits hold' : 'a limit holds'} back the entries of ${list(limited)}`;
   const parts = new Set([
     ...nodes.filter((node) => !isUp(node) && node.presence !== 'unknown').map(({ id, presence }) => `${id} is ${presence}`),
-    ...faults.map(({ node, fault }) => (fault.fault === 'entry_limit' ? `a limit holds back the entries of ${node}` : fault.fault === 'cut' ? 'links are cut' : `${node} has a fault`)),
+    ...faults.map(({ node, fault }) => (fault.fault === 'entry_limit' ? limits : fault.fault === 'cut' ? 'links are cut' : `${node} has a fault`)),
   ]);
   const restore = () => offerMode(app, false, 'In automatic mode, the nodes elect a leader and serve clients by themselves.');
   return parts.size > 0 && [`The cluster is in manual mode, and will not recover by itself: ${list([...parts])}. `, button('Restore the cluster…', restore)];
