@@ -120,7 +120,7 @@ func (s *student) checkGuideFits(state string) {
 var (
 	aboutNodes = regexp.MustCompile(`^((?:n\d(?:, | and )?)+) (.*)\.$`)
 	nodeID     = regexp.MustCompile(`n\d`)
-	singular   = strings.NewReplacer("are followers", "is a follower", "are candidates", "is a candidate", "have ", "has ", "store ", "stores ", ": each ", ": it ")
+	singular   = strings.NewReplacer("are followers", "is a follower", "are candidates", "is a candidate", "have ", "has ", "do not ", "does not ", "store ", "stores ", ": each ", ": it ")
 )
 
 // verify checks a sentence under "What the nodes report" against the data of the nodes that it names.
@@ -156,7 +156,11 @@ func (s *student) truths(id string) (truths []string) {
 	for _, e := range d.log {
 		add("stores entry %d of term %d", e.Index, e.Term)
 		add("stores entry %d of term %d, %s’s request", e.Index, e.Term, e.Holder)
-		add("has %scommitted entry %d", map[bool]string{true: "not "}[e.Index > d.CommitIndex], e.Index)
+		if e.Index <= d.CommitIndex {
+			add("has committed entry %d", e.Index)
+		} else {
+			add("does not know entry %d to be committed", e.Index)
+		}
 	}
 	votes := make(map[uint64]string)
 	for _, r := range d.trace {
