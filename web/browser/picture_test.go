@@ -2,6 +2,7 @@ package browser_test
 
 import (
 	"flag"
+	"net/http"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -19,7 +20,8 @@ func TestPicture(t *testing.T) {
 	c := startScriptCluster(t, 5)
 	c.acquire("jobs/nightly", "alice")
 	c.acquire("db/primary", "bob")
-	p := open(t, c.nodes[0].url, chromedp.Flag("font-render-hinting", "none"))
+	p := open(t, c.startGateway(c.nodes[0]), chromedp.Flag("font-render-hinting", "none"))
+	p.expectStatus(http.StatusBadGateway, "/nodes/")
 	p.waitForText(".list", "alice")
 	p.startScenario("Crash the leader")
 	for step := 1; step < 4; step++ {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"leasehold/internal/sample"
+	"leasehold/torture/mutants"
 )
 
 // workingCopy is where exercise 4 creates its working copy in a repository.
@@ -75,6 +76,11 @@ func TestPlantedBugs(t *testing.T) {
 	for i, bug := range rows {
 		seed, file, rule := bug[1], bug[2], bug[3]
 		t.Run("seed="+seed, func(t *testing.T) {
+			for _, wrong := range wrongFixes {
+				if strings.HasPrefix(filepath.Base(wrong), seed+"-") {
+					checkEditsOutside(t, file, wrong)
+				}
+			}
 			sample.OneIn(t, len(rows), i)
 			t.Parallel()
 			repository := newRepository(t)
@@ -97,6 +103,20 @@ func TestPlantedBugs(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// checkEditsOutside requires that a wrong fix still applies to the files that have no bug. It needs no
+// working copy, so it runs whatever the sample is.
+func checkEditsOutside(t *testing.T, buggy, wrong string) {
+	t.Helper()
+	for _, edit := range readWrongSolution(t, wrong).edits {
+		if edit.File = strings.TrimPrefix(edit.File, "go/"); edit.File == buggy {
+			continue
+		}
+		if _, err := (mutants.Mutant{ID: wrong, Edits: []mutants.Edit{edit}}).Apply(root); err != nil {
+			t.Error(err)
+		}
 	}
 }
 

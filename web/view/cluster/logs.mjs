@@ -76,7 +76,7 @@ export function logsCard(logs) {
   const card = h('section.card.logs', { 'aria-label': 'Replicated log' },
     h('div.head', null,
       h('h2', null, 'Replicated log'),
-      h('span.dim.subtitle', null, 'Each entry shows its term', h('span.wide', null, ' and command')),
+      h('span.dim.subtitle', null, 'Terms', h('span.wide', null, ' and commands')),
       h('div.legend.push.wide', { class: termClass(cluster.term) },
         sample('Committed', rect(0, 0, 18, 14, 3, 'fill-tint')),
         sample('Not known to be committed', rect(1, 1, 16, 12, 3, 'no-fill stroke-solid', stroke(1.5, '3 2'))),
