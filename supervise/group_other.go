@@ -33,9 +33,10 @@ import (
 //     from its start, and exec passes the command's process ID on to the monitor.
 //   - The guard dies by its own KILL to the group. It sends that signal last, and the monitor then kills
 //     and scans until nothing is left. Only the monitor reports that the job is gone.
-//   - Exec is killed, so both helpers kill the job. Each has its own scans, so the monitor lets the guard go
-//     first. A helper freezes the job before it kills any process, so the other can continue its work.
-//   - A helper is paused, and the ID of a known process is reused. A scan compares the start times.
+//   - Exec is killed, so both helpers kill the job. Each has its own scans, so the monitor freezes the job
+//     and lets the guard go first. No process is killed before all are frozen, so either helper can finish.
+//   - A helper is paused, and the ID of a known process is reused. A scan compares the start times,
+//     and after a long pause it forgets a group in which it recognizes no process.
 
 // The requests for the settings of a terminal.
 const getSettings, setSettings = unix.TIOCGETA, unix.TIOCSETA
@@ -115,21 +116,25 @@ func awaitDelivery() {}
 // signalGroup sends a signal to the group, and to the command if it has left it.
 func (g *guard) signalGroup(sig syscall.Signal) {
 	family.Scan()
-	_ = syscall.Kill(0, sig)
-	if closed(g.ended) {
-		return // the command's process ID may now belong to an unrelated process
-	}
-	if group, err := syscall.Getpgid(g.command.Process.Pid); err == nil && group != syscall.Getpgrp() {
-		_ = g.command.Process.Signal(sig)
-	}
+	g.signalGroupAnd(sig, nil)
 }
 
-// signalAll sends a signal to every process, once.
-func (g *guard) signalAll(sig syscall.Signal) {
-	g.signalGroup(sig)
-	for _, p := range family.Scan() {
-		if p.Group != syscall.Getpgrp() && p.PID != g.command.Process.Pid {
-			_ = syscall.Kill(p.PID, sig)
+// signalAll sends a signal to every process, once. It spares a process that a handler of the signal starts.
+func (g *guard) signalAll(sig syscall.Signal) { g.signalGroupAnd(sig, family.Scan()) }
+
+// signalGroupAnd sends a signal to the group, and to the command and the other processes if they have left it.
+func (g *guard) signalGroupAnd(sig syscall.Signal, others []system.Member) {
+	pids := map[int]bool{}
+	if !closed(g.ended) { // afterwards, the command's process ID may belong to an unrelated process
+		pids[g.command.Process.Pid] = true
+	}
+	for _, p := range others {
+		pids[p.PID] = true
+	}
+	_ = syscall.Kill(0, sig)
+	for pid := range pids {
+		if group, err := syscall.Getpgid(pid); err == nil && group != syscall.Getpgrp() {
+			_ = syscall.Kill(pid, sig)
 		}
 	}
 }
@@ -146,8 +151,9 @@ func (g *guard) killAll() (gone bool) {
 // killRemaining kills what is left of the job, and reports whether nothing is.
 func killRemaining(group int) bool {
 	defer takeTerminalBack(group)
-	awaitGuard(group)
 	family.Add(group) // the guard may have died before the first scan
+	family.Freeze()
+	awaitGuard(group)
 	for begun := time.Now(); time.Since(begun) < deathTimeout; time.Sleep(time.Millisecond) {
 		found := family.Kill()
 		if err := syscall.Kill(-group, syscall.SIGKILL); errors.Is(err, syscall.ESRCH) && !found {
@@ -157,11 +163,13 @@ func killRemaining(group int) bool {
 	return false
 }
 
-// awaitGuard gives a running guard a moment to kill the job, because it may know processes that the monitor does not.
+// awaitGuard resumes the guard and gives it a moment to kill the job, because it may know processes that the
+// monitor does not. The job must be frozen, because the lease may end during that moment.
 func awaitGuard(pid int) {
 	const limit = 100 * time.Millisecond
+	_ = syscall.Kill(pid, syscall.SIGCONT)
 	for begun := time.Now(); time.Since(begun) < limit; time.Sleep(time.Millisecond) {
-		if guard, exists := system.Find(pid); !exists || guard.Paused {
+		if _, exists := system.Find(pid); !exists {
 			return
 		}
 	}

@@ -33,7 +33,7 @@ type Family struct {
 }
 
 // longestGap is a time between two scans that is too short for the system to run through all process IDs.
-const longestGap = 2 * time.Second
+const longestGap = 30 * time.Second
 
 // Add adds a descendant that has just been started. Its group counts even if it has already exited.
 func (f *Family) Add(pid int) {
@@ -48,9 +48,10 @@ func (f *Family) Add(pid int) {
 func (f *Family) Scan() (members []Member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	begun := time.Now()
 	all := table()
 	known := f.find(all)
-	f.added, f.ids, f.scanned = nil, map[int]int64{}, time.Now()
+	f.added, f.ids, f.scanned = nil, map[int]int64{}, begun
 	for _, p := range all {
 		if _, ok := known[p.PID]; ok && p.PID != os.Getpid() {
 			members = append(members, p)
@@ -102,16 +103,16 @@ func (f *Family) find(all []Member) map[int]int64 {
 // A child that no scan has found escapes when its parent dies. So Kill first freezes the members, and then
 // kills the children before their parents. If this process is killed halfway, the rest can still be found.
 func (f *Family) Kill() (found bool) {
-	for _, p := range childrenFirst(f.freeze()) {
+	for _, p := range childrenFirst(f.Freeze()) {
 		found = true
 		_ = syscall.Kill(p.PID, syscall.SIGKILL) // it may have exited
 	}
 	return f.signalGroups(syscall.SIGKILL) || found
 }
 
-// freeze stops the members until a scan finds no more, and returns them. It does not wait for new members in
+// Freeze stops the members until a scan finds no more, and returns them. It does not wait for new members in
 // the group of this process, which could appear forever, and which the caller can kill with one signal.
-func (f *Family) freeze() (members []Member) {
+func (f *Family) Freeze() (members []Member) {
 	const mostScans = 10 // another user's processes cannot be stopped
 	frozen := map[int]bool{}
 	for scan, more := 0, true; more && scan < mostScans; scan++ {
