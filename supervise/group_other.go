@@ -33,8 +33,8 @@ import (
 //     from its start, and exec passes the command's process ID on to the monitor.
 //   - The guard dies by its own KILL to the group. It sends that signal last, and the monitor then kills
 //     and scans until nothing is left. Only the monitor reports that the job is gone.
-//   - Exec is killed, so both helpers kill the job. Each has its own scans, so the monitor freezes the job
-//     and lets the guard go first. No process is killed before all are frozen, so either helper can finish.
+//   - Exec is killed, so both helpers kill the job. Each has its own scans, so the monitor kills the guard
+//     last. No process is killed before all are frozen, so either helper can finish.
 //   - A helper is paused, and the ID of a known process is reused. A scan compares the start times,
 //     and after a long pause it forgets a group in which it recognizes no process.
 
@@ -124,18 +124,23 @@ func (g *guard) signalAll(sig syscall.Signal) { g.signalGroupAnd(sig, family.Sca
 
 // signalGroupAnd sends a signal to the group, and to the command and the other processes if they have left it.
 func (g *guard) signalGroupAnd(sig syscall.Signal, others []system.Member) {
-	pids := map[int]bool{}
+	var pids []int
 	if !closed(g.ended) { // afterwards, the command's process ID may belong to an unrelated process
-		pids[g.command.Process.Pid] = true
+		pids = append(pids, g.command.Process.Pid)
 	}
 	for _, p := range others {
-		pids[p.PID] = true
+		pids = append(pids, p.PID)
+	}
+	// The choice comes before the first signal, because a handler of that signal may leave the group.
+	outside := map[int]bool{}
+	for _, pid := range pids {
+		if group, err := syscall.Getpgid(pid); err == nil && group != syscall.Getpgrp() {
+			outside[pid] = true
+		}
 	}
 	_ = syscall.Kill(0, sig)
-	for pid := range pids {
-		if group, err := syscall.Getpgid(pid); err == nil && group != syscall.Getpgrp() {
-			_ = syscall.Kill(pid, sig)
-		}
+	for pid := range outside {
+		_ = syscall.Kill(pid, sig)
 	}
 }
 
@@ -152,7 +157,7 @@ func (g *guard) killAll() (gone bool) {
 func killRemaining(group int) bool {
 	defer takeTerminalBack(group)
 	family.Add(group) // the guard may have died before the first scan
-	family.Freeze()
+	family.KillAllBut(group)
 	awaitGuard(group)
 	for begun := time.Now(); time.Since(begun) < deathTimeout; time.Sleep(time.Millisecond) {
 		found := family.Kill()
@@ -163,8 +168,8 @@ func killRemaining(group int) bool {
 	return false
 }
 
-// awaitGuard resumes the guard and gives it a moment to kill the job, because it may know processes that the
-// monitor does not. The job must be frozen, because the lease may end during that moment.
+// awaitGuard resumes the guard and gives it a moment to kill the processes that only it knows. All others
+// must have been killed: the lease may end meanwhile, and an order that the guard reads late resumes a frozen job.
 func awaitGuard(pid int) {
 	const limit = 100 * time.Millisecond
 	_ = syscall.Kill(pid, syscall.SIGCONT)

@@ -103,16 +103,25 @@ func (f *Family) find(all []Member) map[int]int64 {
 // A child that no scan has found escapes when its parent dies. So Kill first freezes the members, and then
 // kills the children before their parents. If this process is killed halfway, the rest can still be found.
 func (f *Family) Kill() (found bool) {
-	for _, p := range childrenFirst(f.Freeze()) {
+	for _, p := range childrenFirst(f.freeze()) {
 		found = true
 		_ = syscall.Kill(p.PID, syscall.SIGKILL) // it may have exited
 	}
 	return f.signalGroups(syscall.SIGKILL) || found
 }
 
-// Freeze stops the members until a scan finds no more, and returns them. It does not wait for new members in
+// KillAllBut is like Kill for the members that a scan finds, but it leaves one member frozen and kills no group.
+func (f *Family) KillAllBut(spared int) {
+	for _, p := range childrenFirst(f.freeze()) {
+		if p.PID != spared {
+			_ = syscall.Kill(p.PID, syscall.SIGKILL) // it may have exited
+		}
+	}
+}
+
+// freeze stops the members until a scan finds no more, and returns them. It does not wait for new members in
 // the group of this process, which could appear forever, and which the caller can kill with one signal.
-func (f *Family) Freeze() (members []Member) {
+func (f *Family) freeze() (members []Member) {
 	const mostScans = 10 // another user's processes cannot be stopped
 	frozen := map[int]bool{}
 	for scan, more := 0, true; more && scan < mostScans; scan++ {
