@@ -40,7 +40,7 @@ func Listen() (net.Listener, error) {
 // FreeAddress reserves a loopback address on which another process can listen.
 func FreeAddress() (string, error) {
 	port, listeners, err := reserve(1, 1)
-	closeAll(listeners)
+	free(listeners)
 	return Address(port), err
 }
 
@@ -48,7 +48,7 @@ func FreeAddress() (string, error) {
 // of a local cluster. The base is a multiple of 10.
 func FreeBasePort(n int) (base int, err error) {
 	base, listeners, err := reserve(n+1, 10, 100)
-	closeAll(listeners)
+	free(listeners)
 	return base, err
 }
 
@@ -92,7 +92,7 @@ func reserveAt(first int, offsets []int) (listeners []net.Listener) {
 		listeners = append(listeners, l)
 	}
 	if len(listeners) < len(offsets) {
-		closeAll(listeners)
+		free(listeners)
 		closeAll(reservations)
 		return nil
 	}
@@ -101,6 +101,17 @@ func reserveAt(first int, offsets []int) (listeners []net.Listener) {
 	closeAll(ports.reserved[:excess])
 	ports.reserved = ports.reserved[excess:]
 	return listeners
+}
+
+// free closes listeners, so that their ports can be used immediately. Close alone is not enough: a
+// child that another goroutine is starting has a copy of every socket until it runs its program.
+func free(listeners []net.Listener) {
+	for _, l := range listeners {
+		if socket, err := l.(*net.TCPListener).SyscallConn(); err == nil {
+			_ = socket.Control(stopListening) // it fails only if the listener is closed
+		}
+		l.Close()
+	}
 }
 
 func closeAll[T io.Closer](all []T) {

@@ -18,3 +18,6 @@ func (p *Process) signalGroup(s signal) {
 }
 
 func processAttributes() *syscall.SysProcAttr { return nil }
+
+// stopListening has nothing to do, because a child does not inherit sockets here.
+func stopListening(uintptr) {}

@@ -18,3 +18,6 @@ func (p *Process) signalGroup(s signal) {
 	}
 	_ = syscall.Kill(-p.cmd.Process.Pid, s) // the group may be gone
 }
+
+// stopListening makes all copies of a socket stop listening. Some systems refuse to do that.
+func stopListening(socket uintptr) { _ = syscall.Shutdown(int(socket), syscall.SHUT_RDWR) }
