@@ -12,7 +12,8 @@ import (
 )
 
 // A deposed leader with an uncommitted grant returns at another address, and an empty node gets its
-// old address. The responses of the empty node must not be credited to it.
+// old address. The new leader must not mistake the responses of the empty node for responses of the
+// deposed leader.
 func TestCluster_AddressOfMovedLeaderReused_AppliesNothingUncommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old, addresses := clustertest.AddressOf("n1"), map[string]string{}
@@ -30,7 +31,7 @@ func TestCluster_AddressOfMovedLeaderReused_AppliesNothingUncommitted(t *testing
 		time.Sleep(150 * time.Millisecond) // so that the next entry is not delivered when the cut heals
 		alice := acquire("job", "alice", "a1", time.Hour)
 		if _, err := n1.Acquire(ctx, alice); err == nil {
-			t.Fatal("granted without a majority")
+			t.Fatal("the isolated leader granted the lease without a majority")
 		}
 		c.Crash("n1")
 		c.Heal()
@@ -55,7 +56,7 @@ func TestCluster_AddressOfMovedLeaderReused_AppliesNothingUncommitted(t *testing
 			t.Errorf("bob was granted the lease for an hour with token %d, and now alice with token %d", bob.Token, out.Result.Lease.Grant.Token)
 		}
 		if _, err := n1.Renew(ctx, lease.Renew{Name: "job", Holder: "bob", Token: bob.Token}); err != nil {
-			t.Errorf("bob renews: %v", err)
+			t.Errorf("bob's renewal failed: %v", err)
 		}
 	})
 }

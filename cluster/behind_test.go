@@ -11,7 +11,8 @@ import (
 	"leasehold/lease"
 )
 
-// stuckMeter keeps the state machine of a leader at an entry, once it is told to.
+// stuckMeter blocks a leader's state machine, which calls Led for each entry. It blocks from the
+// time when stick is set until resume is closed.
 type stuckMeter struct {
 	stick  atomic.Bool
 	resume chan struct{}
@@ -26,8 +27,8 @@ func (m *stuckMeter) Led(lease.Result) {
 	}
 }
 
-// A node is not ready as long as its state machine is behind, even if Raft has handed over
-// every entry, as after a start with a long log.
+// A node is not ready while its state machine is behind, even if Raft has already passed all
+// committed entries to it. This happens when a node starts with a long log.
 func TestNode_Ready_StateMachineBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &stuckMeter{resume: make(chan struct{})}
@@ -47,12 +48,12 @@ func TestNode_Ready_StateMachineBehind(t *testing.T) {
 			mustAcquire(t, leader, acquire(name, "h", name, time.Hour))
 		}
 		c.Heal()
-		c.Until("Raft has handed over all entries", func() bool { return n.Raft().AppliedIndex() >= leader.Applied().Index })
+		c.Until("Raft has passed all entries to the state machine", func() bool { return n.Raft().AppliedIndex() >= leader.Applied().Index })
 		time.Sleep(3 * time.Second)
 		if err := n.Ready(); err == nil {
-			t.Errorf("it is ready, and has applied %d of %d entries", n.Applied().Index, leader.Applied().Index)
+			t.Errorf("n1 is ready, although it has applied only %d of %d entries", n.Applied().Index, leader.Applied().Index)
 		}
 		close(m.resume)
-		c.Until("it is ready", func() bool { return n.Ready() == nil })
+		c.Until("n1 is ready", func() bool { return n.Ready() == nil })
 	})
 }

@@ -31,7 +31,8 @@ func startAll(c *clustertest.Cluster, ids ...string) {
 	}
 }
 
-// mustKeepWaiting checks that the nodes have no cluster after three seconds, and that they give a reason.
+// mustKeepWaiting checks that the nodes are still starting after three seconds, and that their
+// status contains the given reason.
 func mustKeepWaiting(t *testing.T, c *clustertest.Cluster, reason string, ids ...string) {
 	t.Helper()
 	time.Sleep(3 * time.Second)
@@ -62,7 +63,8 @@ func TestSameFlags_AdditionalNodesStartFirst_OnlyJoin(t *testing.T) {
 	}
 }
 
-// All initial members respond to n4 without a cluster, because they wait for n5.
+// n4 sees that all initial members are up and have no cluster, because they are waiting for n5. It
+// must not form a cluster itself.
 func TestSameFlags_AllInitialMembersRespond_AdditionalNodeFormsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := withSameFlags(t, "n1", "n2", "n3", "n4", "n5")

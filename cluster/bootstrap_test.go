@@ -12,26 +12,26 @@ import (
 	"leasehold/cluster/clustertest"
 )
 
-// isWiped says whether a node waits because its disk was lost.
+// isWiped reports whether a node is waiting to start because its disk was lost.
 func isWiped(n *cluster.Node) bool {
 	return n.Status().Role == cluster.Starting && strings.Contains(n.Status().Waiting, "with another data directory")
 }
 
-// failure waits until a node has stopped by itself, and returns why.
-func failure(t *testing.T, n *cluster.Node) error {
+// awaitFailure waits until a node stops by itself, and returns the error that stopped it.
+func awaitFailure(t *testing.T, n *cluster.Node) error {
 	t.Helper()
 	select {
 	case <-n.Failed():
 		return n.Err()
 	case <-time.After(10 * time.Second):
-		t.Fatalf("%s goes on: %+v", n.ID(), n.Status())
+		t.Fatalf("%s is still running after 10s, want it to stop; its status is %+v", n.ID(), n.Status())
 		return nil
 	}
 }
 
-// A cluster forms only when the last founder has been up, and says whom it is
-// waiting for.
-func TestFormation_WaitsForTheLastFounder(t *testing.T) {
+// A cluster does not form until every initial member has started. Until then, each node reports
+// which member it is waiting for.
+func TestFormation_WaitsForAllInitialMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.Prepare(t, 3, clustertest.Options{})
 		c.Start("n1")
@@ -43,29 +43,29 @@ func TestFormation_WaitsForTheLastFounder(t *testing.T) {
 				t.Errorf("%s is %+v, want it to wait for n2", id, s)
 			}
 			if err := c.Node(id).Ready(); err == nil || err.Error() != s.Waiting {
-				t.Errorf("%s is ready: %v", id, err)
+				t.Errorf("Ready on %s returned %v, want the error %q", id, err, s.Waiting)
 			}
 			_, err := c.Node(id).Acquire(ctx, acquire("a", "h", "1", time.Second))
 			if !isUnavailable(err, cluster.NoLeader) || !strings.Contains(err.Error(), "n2") {
-				t.Errorf("%s answers %v, want that there is no cluster yet", id, err)
+				t.Errorf("an acquire on %s returned %v, want no_leader with a mention of n2", id, err)
 			}
 		}
 		c.Start("n2")
 		mustAcquire(t, c.Leader(), acquire("a", "h", "1", time.Minute))
 		for _, id := range c.Running() {
 			if s := c.Node(id).Status(); s.Waiting != "" || len(c.Disk(id).Identity().Founders) != 3 {
-				t.Errorf("%s: waiting %q, identity %+v", id, s.Waiting, c.Disk(id).Identity())
+				t.Errorf("%s waits for %q and has the identity %+v; want no waiting and 3 initial members", id, s.Waiting, c.Disk(id).Identity())
 			}
 		}
 	})
 }
 
-// A founder that was up once, and was away while the others formed, joins when
-// it comes back.
-func TestFormation_LateFounder(t *testing.T) {
+// An initial member responds to the others, but crashes before the cluster forms. It takes part in
+// the cluster when it restarts.
+func TestFormation_LateInitialMember_CatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.Prepare(t, 3, clustertest.Options{})
-		// It is gone before it has noted that it is a founder.
+		// n3 fails before it has saved the list of initial members.
 		c.Disk("n3").Before = func(w clustertest.Write) error {
 			if w == clustertest.WriteFounders {
 				return errNoPower
@@ -75,15 +75,15 @@ func TestFormation_LateFounder(t *testing.T) {
 		for _, id := range []string{"n1", "n2", "n3"} {
 			c.Start(id)
 		}
-		failure(t, c.Node("n3"))
-		leader := c.Leader("n1", "n2") // they have seen it
+		awaitFailure(t, c.Node("n3"))
+		leader := c.Leader("n1", "n2") // n1 and n2 have already received a response from n3.
 		c.Close("n3")
 		g := mustAcquire(t, leader, acquire("a", "h", "1", time.Minute))
 		time.Sleep(10 * time.Second)
 		c.Disk("n3").Before = nil
 		late := c.Start("n3")
-		c.Until("it has caught up", func() bool { return token(late, "a") == g.Token })
-		// It is a member in its own right.
+		c.Until("n3 has caught up", func() bool { return token(late, "a") == g.Token })
+		// n3 must count toward the majority when the leader crashes.
 		for _, id := range []string{"n1", "n2"} {
 			if c.Leader().ID() == id {
 				c.Crash(id)
@@ -94,8 +94,8 @@ func TestFormation_LateFounder(t *testing.T) {
 	})
 }
 
-// A node that is no founder yet may be given another address, as after a slip,
-// and the cluster forms with the new one.
+// Before the cluster has formed, a node's address may still change, for example to correct a typo.
+// The cluster then forms with the new address.
 func TestFormation_AddressChanged_BeforeItForms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		address := "elsewhere:8000"
@@ -119,20 +119,19 @@ func TestFormation_AddressChanged_BeforeItForms(t *testing.T) {
 		mustAcquire(t, c.Leader(), acquire("a", "h", "1", time.Minute))
 		after := c.Disk("n3").Identity()
 		if before.Address != "elsewhere:8000" || after.Address != address || after.Incarnation != before.Incarnation {
-			t.Errorf("n3 was %+v, is %+v", before, after)
+			t.Errorf("the identity of n3 changed from %+v to %+v, want the new address and the same incarnation", before, after)
 		}
 	})
 }
 
-// A late founder whose address, and with it its list, is not the one that the
-// others have formed the cluster with refuses, and can come back with the right
-// one.
-func TestFormation_LateFounder_AddressChanged(t *testing.T) {
+// An initial member was down while the cluster formed, and returns with another address in its
+// --cluster list. It refuses to start, but can still start later with the original address.
+func TestFormation_LateInitialMember_WithChangedAddress_IsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		moved := false
 		c := clustertest.Prepare(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			if cfg.ID != "n3" && moved {
-				cfg.Founders = nil // they no longer need it, and still know it
+				cfg.Founders = nil // n1 and n2 have saved the list, so they need no --cluster.
 			}
 			if cfg.ID == "n3" && moved {
 				cfg.Founders = append([]cluster.Peer(nil), cfg.Founders...)
@@ -149,7 +148,7 @@ func TestFormation_LateFounder_AddressChanged(t *testing.T) {
 		for _, id := range []string{"n1", "n2", "n3"} {
 			c.Start(id)
 		}
-		failure(t, c.Node("n3"))
+		awaitFailure(t, c.Node("n3"))
 		g := mustAcquire(t, c.Leader("n1", "n2"), acquire("a", "h", "1", time.Hour))
 		c.Close("n3")
 		c.Disk("n3").Before = nil
@@ -159,23 +158,23 @@ func TestFormation_LateFounder_AddressChanged(t *testing.T) {
 			c.Start(id)
 			c.Leader("n1", "n2")
 		}
-		err := endOf(t, c, "n3")
+		err := startAndAwaitFailure(t, c, "n3")
 		for _, part := range []string{"the cluster was formed", "n3=n3:8000", "n3=moved:8000"} {
 			if !strings.Contains(err.Error(), part) {
 				t.Errorf("n3 stops with %q, want %q in it", err, part)
 			}
 		}
 		if id := c.Disk("n3").Identity(); id.Formed {
-			t.Errorf("it has taken part: %+v", id)
+			t.Errorf("n3 has saved that it belongs to the cluster, although it was refused: %+v", id)
 		}
 		moved = false
 		late := c.Start("n3")
-		c.Until("it has caught up", func() bool { return token(late, "a") == g.Token })
+		c.Until("n3 has caught up", func() bool { return token(late, "a") == g.Token })
 	})
 }
 
-// A founder may die before or after each of its steps on disk: when it is
-// started again the cluster forms all the same.
+// One or all initial members crash at each of the disk writes that form a cluster. The cluster still
+// forms after they restart.
 func TestFormation_CrashBetweenSteps(t *testing.T) {
 	steps := []clustertest.Write{
 		clustertest.WriteIncarnation, clustertest.WriteFounders, clustertest.WriteTerm,
@@ -198,44 +197,44 @@ var errNoPower = errors.New("the power is out")
 func crashAt(t *testing.T, size int, step clustertest.Write, all bool) {
 	c := clustertest.Prepare(t, size, clustertest.Options{})
 	ids := []string{"n1", "n2", "n3"}[:size]
-	dying := ids[:1]
+	crashing := ids[:1]
 	if all {
-		dying = ids
+		crashing = ids
 	}
 	reached := make(map[string]*atomic.Bool)
-	for _, id := range dying {
+	for _, id := range crashing {
 		dead := new(atomic.Bool)
 		reached[id] = dead
 		c.Disk(id).Before = func(w clustertest.Write) error {
 			if dead.Load() || w == step {
-				dead.Store(true) // from here on nothing is written
+				dead.Store(true) // All later writes fail too.
 				return errNoPower
 			}
 			return nil
 		}
 	}
 	for _, id := range ids {
-		// One that dies soon may do so before it counts as started.
+		// An early write can fail while the node is still opening.
 		if _, err := c.TryStart(id); err != nil && !errors.Is(err, errNoPower) {
 			t.Fatalf("start %s: %v", id, err)
 		}
 	}
 	time.Sleep(5 * time.Second)
-	for _, id := range dying {
+	for _, id := range crashing {
 		if !reached[id].Load() {
-			t.Errorf("%s never got to that step; this test shows nothing", id)
+			t.Errorf("%s never reached the write that should fail, so the test checks nothing", id)
 		}
 		if c.Node(id) != nil {
 			c.Crash(id)
 		}
 		c.Disk(id).Before = nil
 	}
-	for _, id := range dying {
+	for _, id := range crashing {
 		c.Start(id)
 	}
 	leader := c.Leader()
 	mustAcquire(t, leader, acquire("a", "h", "1", time.Minute))
-	c.Until("every founder has noted that it is one", func() bool {
+	c.Until("every node has saved that the cluster has formed", func() bool {
 		for _, id := range ids {
 			if identity := c.Disk(id).Identity(); !identity.Formed || len(identity.Founders) != size {
 				return false
@@ -245,9 +244,9 @@ func crashAt(t *testing.T, size int, step clustertest.Write, all bool) {
 	})
 }
 
-// A founder that has lost its disk does not come back as if nothing had
-// happened: it takes no part while the others run.
-func TestFormation_WipedFounder_Waits(t *testing.T) {
+// An initial member that has lost its disk must not rejoin as if nothing had happened. It waits, and
+// its status tells the operator to remove it.
+func TestFormation_WipedInitialMember_Waits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		g := mustAcquire(t, c.Leader(), acquire("a", "h", "1", time.Hour))
@@ -257,16 +256,16 @@ func TestFormation_WipedFounder_Waits(t *testing.T) {
 		n := c.Start(wiped)
 		time.Sleep(10 * time.Second)
 		if s := n.Status(); !isWiped(n) || !strings.Contains(s.Waiting, "remove "+wiped) || s.Term != 0 {
-			t.Errorf("it is %+v, want that its disk was lost and what to do", s)
+			t.Errorf("the wiped node has the status %+v, want it to report the lost disk and to ask for its removal", s)
 		}
 		c.Close(wiped)
 		mustRenew(t, c.Leader(), "a", g)
 	})
 }
 
-// With all the others down it cannot know; it knows when one of
-// them is back. Nor can it form a cluster with others that were wiped too.
-func TestFormation_WipedFounder_OthersDown(t *testing.T) {
+// Two wiped initial members do not form a new cluster while the third is down. When the third
+// returns, they learn from it that they have lost their disks.
+func TestFormation_WipedMajority_FormsNoNewCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		mustAcquire(t, c.Leader(), acquire("a", "h", "1", time.Hour))
@@ -290,13 +289,14 @@ func TestFormation_WipedFounder_OthersDown(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		if s := c.Node("n3").Status(); s.Role == cluster.Leader {
-			t.Errorf("one of three leads: %+v", s)
+			t.Errorf("n3 is the leader without a majority: %+v", s)
 		}
 	})
 }
 
-// A late founder that is started with --join instead of --cluster is still that founder.
-func TestFormation_LateFounder_WithJoin(t *testing.T) {
+// An initial member that was down while the cluster formed is still a voter if it restarts with
+// --join instead of --cluster.
+func TestFormation_LateInitialMember_WithJoin_IsAVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		late := false
 		c := clustertest.Prepare(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
@@ -313,7 +313,7 @@ func TestFormation_LateFounder_WithJoin(t *testing.T) {
 		for _, id := range []string{"n1", "n2", "n3"} {
 			c.Start(id)
 		}
-		failure(t, c.Node("n3"))
+		awaitFailure(t, c.Node("n3"))
 		c.Leader("n1", "n2")
 		c.Close("n3")
 		c.Disk("n3").Before, late = nil, true
@@ -323,9 +323,9 @@ func TestFormation_LateFounder_WithJoin(t *testing.T) {
 	})
 }
 
-// Two founders lose their disks. One starts as it did before, and the other with --join. Neither
-// contradicts the other, and both wait.
-func TestFormation_ClusterBesideJoin(t *testing.T) {
+// Two initial members lose their disks. One restarts with --cluster and the other with --join.
+// Neither treats the other's flags as a conflict, and both wait to be removed.
+func TestFormation_WipedNodesWithDifferentFlags_BothWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		wiped := false
 		c := clustertest.New(t, 5, clustertest.Options{Configure: func(cfg *cluster.Config) {
@@ -343,15 +343,16 @@ func TestFormation_ClusterBesideJoin(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for _, id := range []string{"n4", "n5"} {
 			if n := c.Node(id); n.Err() != nil || !isWiped(n) {
-				t.Errorf("%s: %v, %+v", id, n.Err(), n.Status())
+				t.Errorf("%s has the error %v and the status %+v, want it to wait because its disk was lost", id, n.Err(), n.Status())
 			}
 			c.Close(id)
 		}
 	})
 }
 
-// A replaced founder joins by --join, although the other nodes of its --cluster list are gone.
-func TestFormation_OtherFoundersGone_Joins(t *testing.T) {
+// A node that has both --cluster and --join joins the existing cluster, although the other node in
+// its --cluster list no longer exists.
+func TestFormation_OtherInitialMembersGone_Joins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			if cfg.ID == "n2" {
@@ -364,7 +365,7 @@ func TestFormation_OtherFoundersGone_Joins(t *testing.T) {
 	})
 }
 
-// Founders that were started with different lists refuse, and say both.
+// Initial members with different --cluster lists stop, and their errors show both lists.
 func TestFormation_DifferentLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.Prepare(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
@@ -376,7 +377,7 @@ func TestFormation_DifferentLists(t *testing.T) {
 		for _, id := range []string{"n1", "n2"} {
 			c.Start(id)
 		}
-		one, two := failure(t, c.Node("n1")), failure(t, c.Node("n2"))
+		one, two := awaitFailure(t, c.Node("n1")), awaitFailure(t, c.Node("n2"))
 		for id, err := range map[string]error{"n1": one, "n2": two} {
 			for _, part := range []string{"a different list", "n3=n3:8000", "n3=elsewhere:8000"} {
 				if !strings.Contains(err.Error(), part) {
@@ -388,7 +389,7 @@ func TestFormation_DifferentLists(t *testing.T) {
 	})
 }
 
-// The same list in another order is the same list.
+// The order of the nodes in --cluster does not matter.
 func TestFormation_OrderOfTheList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
@@ -401,7 +402,7 @@ func TestFormation_OrderOfTheList(t *testing.T) {
 	})
 }
 
-// The disk of another node is refused at once and left as it was.
+// A node refuses to start on the disk of another node, and leaves that disk unchanged.
 func TestOpen_DiskOfAnotherNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -412,12 +413,12 @@ func TestOpen_DiskOfAnotherNode(t *testing.T) {
 		c.SetDisk("n3", c.Disk("n2"))
 		before := c.Disk("n2").Identity()
 		if _, err := c.TryStart("n3"); err == nil || err.Error() != "the data belongs to node n2, but this node is n3" {
-			t.Errorf("with the disk of n2: %v", err)
+			t.Errorf("starting n3 on the disk of n2 returned %v, want an error that names both nodes", err)
 		}
 		if after := c.Disk("n2").Identity(); after.ID != before.ID || after.Incarnation != before.Incarnation {
-			t.Errorf("the disk is %+v, was %+v", after, before)
+			t.Errorf("the identity on the disk is %+v, want it to remain %+v", after, before)
 		}
-		c.Start("n2") // and can be used as before
+		c.Start("n2") // The disk still works for its owner.
 		c.SetDisk("n3", own)
 		c.Start("n3")
 		c.Leader()
@@ -430,14 +431,14 @@ func TestOpen_DiskInUse(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
 		n := c.Leader()
 		if _, err := c.TryStart("n1"); err == nil || !strings.Contains(err.Error(), "in use") {
-			t.Errorf("a second start: %v", err)
+			t.Errorf("a second start on the same disk returned %v, want an error that the disk is in use", err)
 		}
 		mustAcquire(t, n, acquire("a", "h", "1", time.Minute))
 	})
 }
 
-// A node whose disk belongs to another cluster refuses to start when it hears of
-// it, although that cluster has the same ids and addresses.
+// A node whose disk belongs to another cluster refuses to start when it reaches the running nodes,
+// even though both clusters use the same node IDs and addresses.
 func TestOpen_DiskOfAnotherCluster(t *testing.T) {
 	var foreign *clustertest.Disk
 	synctest.Test(t, func(t *testing.T) {
@@ -455,10 +456,10 @@ func TestOpen_DiskOfAnotherCluster(t *testing.T) {
 		own := c.Disk("n3")
 		c.SetDisk("n3", foreign)
 		if n, err := c.TryStart("n3"); err == nil {
-			t.Errorf("it starts: %+v", n.Status())
+			t.Errorf("n3 started on the disk of another cluster: %+v", n.Status())
 			c.Close("n3")
 		} else if !strings.Contains(err.Error(), foreign.Identity().ClusterID) || !strings.Contains(err.Error(), own.Identity().ClusterID) {
-			t.Errorf("it refuses with %q, want both cluster ids in it", err)
+			t.Errorf("the start failed with %q, want both cluster IDs in the error", err)
 		}
 		c.SetDisk("n3", own)
 		c.Start("n3")
@@ -466,8 +467,7 @@ func TestOpen_DiskOfAnotherCluster(t *testing.T) {
 	})
 }
 
-// A node that took part in a cluster and has lost its log refuses, whoever else
-// is up.
+// A member that still has its identity but has lost its log refuses to start.
 func TestOpen_LogLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -475,18 +475,19 @@ func TestOpen_LogLost(t *testing.T) {
 		c.Stop("n3")
 		c.Disk("n3").LoseLog()
 		if _, err := c.TryStart("n3"); err == nil || !strings.Contains(err.Error(), "its log is empty") {
-			t.Errorf("it starts without its log: %v", err)
+			t.Errorf("the start without a log returned %v, want an error that the log is empty", err)
 		}
 	})
 }
 
-// A cluster of one forms at once, serves, and starts again.
+// A single node forms a cluster and serves requests. After a restart, it renews and expires its
+// leases.
 func TestFormation_SingleNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
 		g := mustAcquire(t, c.Leader(), acquire("a", "h", "1", time.Second))
 		if view, _, err := c.Leader().Lease(ctx, "a", cluster.Linearizable); err != nil || view.Lease.Grant.Token != g.Token {
-			t.Errorf("%+v, %v", view, err)
+			t.Errorf("the read returned %+v, %v; want token %d", view, err, g.Token)
 		}
 		c.Stop("n1")
 		c.Start("n1")

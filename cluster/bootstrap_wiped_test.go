@@ -67,7 +67,8 @@ func TestBootstrap_DiskLostBetweenTwoResponses_FormsOneCluster(t *testing.T) {
 }
 
 // During one round of probes by n2, n1 forms the cluster and n3 loses its disk. n3 runs an older
-// release, which never reports that it is undecided, so only another round reveals the cluster.
+// release, whose responses never say that it may be about to form a cluster. So n2 can discover the
+// cluster only by another round of probes.
 func TestBootstrap_ClusterFormsDuringARound_SavesTheSameInitialMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		address, release := clustertest.AddressOf("n3"), make(chan struct{})
@@ -84,7 +85,7 @@ func TestBootstrap_ClusterFormsDuringARound_SavesTheSameInitialMembers(t *testin
 		founders := func(id string) map[string]string { return c.Disk(id).Identity().Founders }
 		c.Start("n1")
 		c.Start("n2")
-		c.Until("n2 retries, so it is no longer undecided", func() bool { return dials.Load() == 2 })
+		c.Until("n2 has begun its second round of probes", func() bool { return dials.Load() == 2 })
 		synctest.Wait() // n1 has responded to n2 that it has no cluster.
 		n3 := startN3("lost")
 		c.Until("n1 forms the cluster", func() bool { return founders("n1") != nil })
@@ -126,7 +127,7 @@ func TestBootstrap_AllInitialMembersWiped_FormNoSecondCluster(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for _, n := range wiped {
 			if s := n.Status(); s.Role != cluster.Starting {
-				t.Errorf("%s does not wait: %+v", n.ID(), s)
+				t.Errorf("the wiped node %s has the status %+v, want it to wait", n.ID(), s)
 			}
 			c.Close(n.ID())
 		}

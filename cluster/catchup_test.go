@@ -19,7 +19,7 @@ import (
 	"leasehold/transport"
 )
 
-// acquires returns commands for that many different leases, each with a value of the given size.
+// acquires returns count acquire commands for different leases, each with a value of the given size.
 func acquires(prefix string, count, valueSize int) (commands []lease.Command) {
 	for i := range count {
 		c := acquire(fmt.Sprint(prefix, "/", i), "h", "1", time.Hour)
@@ -37,7 +37,8 @@ func mustBatch(t *testing.T, leader *cluster.Node, commands []lease.Command) {
 	}
 }
 
-// A leader is cut off with a batch in its log. Later it is needed for a majority, over a long distance.
+// A leader is isolated with an uncommitted batch in its log. Later that node is needed for a
+// majority, so its conflicting entries must be replaced quickly over links with high latency.
 func TestCatchUp_FormerLeaderWithUncommittedBatch_CompletesAMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -56,12 +57,12 @@ func TestCatchUp_FormerLeaderWithUncommittedBatch_CompletesAMajority(t *testing.
 		healed := time.Now()
 		c.Leader()
 		if took := time.Since(healed); took > cluster.DefaultConfig().FailoverBound() {
-			t.Errorf("the majority served after %v", took)
+			t.Errorf("the majority served after %v, want at most the failover bound", took)
 		}
 	})
 }
 
-// proxy stands for a TCP proxy in front of a slow link. It accepts every write immediately.
+// proxy simulates a TCP proxy in front of a slow link. It accepts every write immediately.
 type proxy struct {
 	to   []string     // IDs of the nodes behind the proxy
 	rate atomic.Int64 // bytes per second; 0 means no limit
@@ -72,7 +73,7 @@ type proxy struct {
 	busyUntil map[any]time.Time // by address or by connection
 }
 
-// enqueue returns when a packet that is added to a queue now will have left it.
+// enqueue adds a packet to a queue, and returns the time at which the packet will have been sent.
 func (p *proxy) enqueue(queue any, size int) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -204,7 +205,7 @@ func TestCatchUp_OverSlowLink_Completes(t *testing.T) {
 				}
 				err, known := outcome()
 				if took := time.Since(began); !known || err != nil || n1.Status().Term != term || took < needed/2 {
-					t.Errorf("after %v the outcome is %v (known: %v), and the link needs %v", took, err, known, needed)
+					t.Errorf("after %v the outcome is %v (known: %v); want a commit in the same term after about %v", took, err, known, needed)
 				}
 			})
 		})
@@ -243,7 +244,7 @@ func TestCatchUp_OverSharedLink_KeepsTheLeader(t *testing.T) {
 		leases int
 		rate   int64 // bytes per second
 		delay  time.Duration
-		terms  uint64 // On a very slow link, even the first part is too large.
+		terms  uint64 // allowed number of new terms; on a very slow link, even the first part delays heartbeats too long
 	}{
 		{30, 12_000, 0, 2},
 		{250, 250_000, 0, 0},
@@ -264,7 +265,7 @@ func TestCatchUp_OverSharedLink_KeepsTheLeader(t *testing.T) {
 					needed := time.Duration(tc.leases*4000) * time.Second / time.Duration(tc.rate)
 					took := timeToGrant(t, n1, 2*needed+5*time.Second)
 					if terms := n1.Status().Term - term; terms > tc.terms || took < needed/2 {
-						t.Errorf("n1 served after %v and %d new terms, and the link needs %v", took, terms, needed)
+						t.Errorf("n1 served after %v and %d new terms; want about %v and at most %d new terms", took, terms, needed, tc.terms)
 					}
 				})
 			})
@@ -272,7 +273,8 @@ func TestCatchUp_OverSharedLink_KeepsTheLeader(t *testing.T) {
 	}
 }
 
-// Parts must grow quickly on a fast link, even if the follower is far away or has a slow disk.
+// The leader sends catch-up data in parts of adaptive size. The parts must grow quickly on a fast
+// link, even if the follower is far away or has a slow disk.
 func TestCatchUp_OverFastLink_IsNotSlowedDown(t *testing.T) {
 	for _, tc := range []struct {
 		snapshots           bool
@@ -295,7 +297,8 @@ func TestCatchUp_OverFastLink_IsNotSlowedDown(t *testing.T) {
 	}
 }
 
-// Heartbeats are late if the path becomes longer, but smaller parts would not help then.
+// Higher latency delays heartbeats just as congestion does. The leader must not respond with smaller
+// parts of catch-up data, which would only slow the follower down.
 func TestCatchUp_OverPathThatBecomesLonger_KeepsItsSpeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -355,8 +358,9 @@ func (n forgetfulNetwork) Dial(ctx context.Context, address string) (net.Conn, e
 	return droppingNetwork{n.Network, drops, []string{"n3"}}.Dial(ctx, address)
 }
 
-// n3 receives a snapshot over a slow link, and meanwhile large packets from n1 to n2 are lost. If the path
-// back works, n2 can lead. Otherwise elections do not help, and must not keep restarting the snapshot.
+// n3 receives a snapshot over a slow link, and meanwhile large packets from n1 to n2 are lost. If
+// the path from n2 to n1 works, n2 can take over as leader. Otherwise elections do not help, and
+// they must not keep restarting the snapshot.
 func TestCatchUp_WhileTheLeaderCannotCommit(t *testing.T) {
 	for _, tc := range []struct {
 		dropsFrom []string
@@ -398,7 +402,8 @@ func TestCatchUp_WhileTheLeaderCannotCommit(t *testing.T) {
 	}
 }
 
-// The leader knows nothing about its links yet. Small parts would each cost a round trip and a flush.
+// The leader has not measured its links yet. If it split the batch into small parts, each part would
+// cost a round trip and an fsync, and the batch would time out.
 func TestBatch_LargeAfterAnIdleTime_SucceedsOverWideAreaLinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})

@@ -19,7 +19,7 @@ func TestRemove_VoterCrashesMeanwhile_IsRefused(t *testing.T) {
 		c.Crash("n5")
 		time.AfterFunc(250*time.Millisecond, func() { c.Crash("n4") })
 		if _, err := n1.Remove(ctx, "n2"); !asError(err, new(*cluster.Unsafe)) {
-			t.Errorf("the removal returns %v", err)
+			t.Errorf("the removal returned %v, want an Unsafe error", err)
 		}
 		mustAcquire(t, n1, acquire("a", "h", "1", time.Hour))
 	})
@@ -37,7 +37,7 @@ func TestRemove_RemainingVoterIsBehind_IsRefused(t *testing.T) {
 		})
 		mustAcquire(t, n1, acquire("a", "h", "1", time.Hour))
 		if _, err := n1.Remove(ctx, "n2"); !asError(err, new(*cluster.Unsafe)) || !strings.Contains(err.Error(), "behind: n3") {
-			t.Errorf("the removal returns %v", err)
+			t.Errorf("the removal returned %v, want an Unsafe error that reports n3 as behind", err)
 		}
 	})
 }
@@ -60,7 +60,8 @@ func TestRemove_MemberOfUncommittedChange_IsRemoved(t *testing.T) {
 	})
 }
 
-// One of three voters is down, and a spare crashes just before it would become the fourth.
+// One of three voters is down, and a spare (a nonvoter) crashes just before its promotion. With four
+// voters of which two are down, the cluster would lose its quorum.
 func TestPromote_SpareHasJustCrashed_StaysNonvoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -80,15 +81,15 @@ func TestPromote_SpareHasJustCrashed_StaysNonvoter(t *testing.T) {
 		c.Crash("n4")
 		time.Sleep(5 * time.Second)
 		if got := suffrages(n1); strings.Count(got, " voter") != 3 {
-			t.Errorf("the members are %s", got)
+			t.Errorf("the members are %s, want 3 voters", got)
 		}
 		mustAcquire(t, n1, acquire("a", "h", "1", time.Hour))
 	})
 }
 
-// A nonvoter that the leader is about to promote is never called a spare, since scripts stop waiting
-// for a spare.
-func TestMembers_AboutToBePromoted_IsNoSpare(t *testing.T) {
+// The member list never describes a nonvoter as a spare if the leader is about to promote it,
+// because scripts stop waiting for a promotion when they see that word.
+func TestMembers_AboutToBePromoted_IsNotASpare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
 		n1 := c.Leader()
@@ -107,8 +108,8 @@ func TestMembers_AboutToBePromoted_IsNoSpare(t *testing.T) {
 	})
 }
 
-// A member of the first released version blocks joins, also while it is down and after every other
-// node has restarted.
+// No node can join while a member runs the first released version. That also holds while the member
+// is down, and after every other node has restarted.
 func TestJoin_OlderMemberIsDown_Waits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -129,7 +130,7 @@ func TestJoin_OlderMemberIsDown_Waits(t *testing.T) {
 		n4 := c.Start("n4")
 		time.Sleep(5 * time.Second)
 		if s := n4.Status(); s.Role != cluster.Starting || !strings.Contains(s.Waiting, "n3 runs a version") {
-			t.Errorf("n4 does not wait: %+v", s)
+			t.Errorf("n4 has the status %+v, want it to wait for the upgrade of n3", s)
 		}
 		c.Start("n3")
 		untilMembers(c, "n1 voter, n2 voter, n3 voter, n4 nonvoter")

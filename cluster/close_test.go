@@ -17,8 +17,8 @@ import (
 	"leasehold/lease"
 )
 
-// A node that is closed under load answers every request, at once or nearly so,
-// and nothing of it is left running. The bubble sees to the latter.
+// A node that is closed under load responds to every request within 2 s, and leaks no goroutine.
+// synctest fails the test if a goroutine is left.
 func TestNode_Close_UnderLoad(t *testing.T) {
 	for name, stop := range map[string]func(*clustertest.Cluster, string){
 		"close":               (*clustertest.Cluster).Close,
@@ -49,7 +49,7 @@ func closeUnderLoad(t *testing.T, stop func(*clustertest.Cluster, string), slow 
 	var clients sync.WaitGroup
 	var mu sync.Mutex
 	results := make(map[string]int)
-	over := make(chan struct{})
+	done := make(chan struct{})
 	size := 100
 	if testing.Short() {
 		size = 20
@@ -69,13 +69,13 @@ func closeUnderLoad(t *testing.T, stop func(*clustertest.Cluster, string), slow 
 					_, _, err = leader.Lease(ctx, name, cluster.Linearizable)
 				}
 				if took := time.Since(begun); took > 2*time.Second {
-					t.Errorf("an answer took %v: %v", took, err)
+					t.Errorf("a request took %v and returned %v, want a response within 2s", took, err)
 				}
 				mu.Lock()
 				results[fmt.Sprintf("%T", err)]++
 				mu.Unlock()
 				select {
-				case <-over:
+				case <-done:
 					return
 				case <-time.After(time.Duration(1+i%7) * time.Millisecond):
 				}
@@ -85,18 +85,18 @@ func closeUnderLoad(t *testing.T, stop func(*clustertest.Cluster, string), slow 
 	time.Sleep(300 * time.Millisecond)
 	stop(c, leader.ID())
 	time.Sleep(time.Second)
-	close(over)
+	close(done)
 	clients.Wait()
 	t.Log(results)
 	for result := range results {
 		switch result {
 		case "<nil>", "*cluster.Refusal", "*cluster.Unavailable", "*cluster.NotLeader", "*cluster.Unknown":
 		default:
-			t.Errorf("an answer was a %s", result)
+			t.Errorf("a request returned an error of the unexpected type %s", result)
 		}
 	}
 	if results["<nil>"] == 0 {
-		t.Error("nothing succeeded before")
+		t.Error("no request succeeded before the node was stopped")
 	}
 	c.DelayAll(0)
 }
@@ -111,7 +111,7 @@ func TestNode_Close_WhileStarting(t *testing.T) {
 				c.Start(id)
 			}
 			time.Sleep(time.Duration(wait) * 5 * time.Millisecond / 4)
-			if wait > 20 { // an election is under way
+			if wait > 20 { // Close the nodes around the first election.
 				time.Sleep(time.Duration(wait) * 25 * time.Millisecond)
 			}
 			for _, id := range c.Running() {
@@ -156,8 +156,8 @@ func TestNode_UnknownEntry_Stops(t *testing.T) {
 	})
 }
 
-// Under load, too, such an entry leaves no request without an answer, and no node
-// that cannot be closed.
+// When an unknown entry stops a node under load, every request still gets a response, and every node
+// can still be closed.
 func TestNode_UnknownEntry_UnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -166,19 +166,19 @@ func TestNode_UnknownEntry_UnderLoad(t *testing.T) {
 		var load sync.WaitGroup
 		unknown := 0
 		load.Go(func() {
-			errs, slowest := answers(1000, func(i int) error {
+			errs, slowest := runConcurrently(1000, func(i int) error {
 				time.Sleep(time.Duration(i) * time.Millisecond / 10)
 				_, err := leader.Acquire(ctx, acquire(fmt.Sprint("job/", i), "h", "1", time.Minute))
 				return err
 			})
 			if slowest > 2100*time.Millisecond {
-				t.Errorf("the last answer came after %v", slowest)
+				t.Errorf("the last response arrived after %v, want at most 2.1s", slowest)
 			}
 			for _, err := range errs {
 				if isUnknown(err) {
 					unknown++
 				} else if err != nil && !isUnavailable(err) {
-					t.Errorf("an answer was %v", err)
+					t.Errorf("an acquire returned %v, want a grant, an unknown outcome or Unavailable", err)
 				}
 			}
 		})
@@ -186,9 +186,9 @@ func TestNode_UnknownEntry_UnderLoad(t *testing.T) {
 		load.Go(func() { leader.Raft().Apply([]byte{1, 77, 0}, time.Second).Error() })
 		load.Wait()
 		if unknown == 0 {
-			t.Error("nothing was in flight; this test shows nothing")
+			t.Error("no request was in flight when the node stopped, so the test checks nothing")
 		}
-		failure(t, leader) // a failed node sends nothing, so the others may never learn of the commit
+		awaitFailure(t, leader) // a failed node sends nothing, so the others may never learn of the commit
 		for _, id := range c.Running() {
 			c.Close(id)
 		}
@@ -216,19 +216,20 @@ func TestNode_VoteNotSaved_Stops(t *testing.T) {
 				c.Leader()
 				time.Sleep(time.Second)
 				full.Store(true)
-				c.Crash(leader.ID()) // an election, in which it can take no part
-				err := failure(t, n)
+				c.Crash(leader.ID()) // This starts an election, in which the follower's write fails.
+				err := awaitFailure(t, n)
 				if err == nil || !asError(err, new(error)) {
-					t.Errorf("%v", err)
+					t.Errorf("the node stopped with %v, want an error", err)
 				}
 				t.Log(err)
-				// Nobody would ever take this from Raft's queue, so it must not get there.
+				// Raft has stopped and no longer reads its queue, so the proposal must fail instead
+				// of blocking.
 				outcome := n.Propose(lease.Release{Name: "x", Holder: "h", Token: 1})
 				synctest.Wait()
 				c.Close(id)
 				synctest.Wait()
 				if err, known := outcome(); !known || !errors.Is(err, raft.ErrNotLeader) {
-					t.Errorf("after the end of Raft a proposal came to %v (known: %v)", err, known)
+					t.Errorf("a proposal after Raft had stopped returned %v (known: %v), want ErrNotLeader", err, known)
 				}
 				full.Store(false)
 				c.Start(id)
@@ -238,8 +239,8 @@ func TestNode_VoteNotSaved_Stops(t *testing.T) {
 	}
 }
 
-// A disk that stalls for long costs answers, but each comes within 2 s.
-func TestNode_SlowDisk_AnswersWithin2s(t *testing.T) {
+// Requests may fail while the leader's disk stalls, but each gets a response within 2 s.
+func TestNode_SlowDisk_RespondsWithin2s(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		leader := c.Leader()
@@ -257,7 +258,7 @@ func TestNode_SlowDisk_AnswersWithin2s(t *testing.T) {
 			mustAcquire(t, leader, acquire(fmt.Sprint("due/", i), "h", "1", 100*time.Millisecond+time.Duration(i)*time.Millisecond))
 		}
 		stall.Store(int64(1500 * time.Millisecond))
-		errs, slowest := answers(2000, func(i int) error {
+		errs, slowest := runConcurrently(2000, func(i int) error {
 			time.Sleep(time.Duration(i) * time.Millisecond)
 			begun := time.Now()
 			_, err := leader.Acquire(ctx, acquire(fmt.Sprint("due/", i%40), fmt.Sprint(i), "1", time.Second))
@@ -274,14 +275,14 @@ func TestNode_SlowDisk_AnswersWithin2s(t *testing.T) {
 				}
 			}
 		}
-		t.Logf("%d of %d took more than 2s, all together %v", slow, len(errs), slowest)
+		t.Logf("%d of %d requests took more than 2s; the whole run took %v", slow, len(errs), slowest)
 		stall.Store(0)
 		time.Sleep(20 * time.Second)
 	})
 }
 
-// A new leader whose first entry takes long answers within 2 s as well.
-func TestNode_SlowTakeover_AnswersWithin2s(t *testing.T) {
+// A new leader responds within 2 s even if its first entries take a long time to commit.
+func TestNode_SlowTakeover_RespondsWithin2s(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		leader := c.Leader()
@@ -293,7 +294,7 @@ func TestNode_SlowTakeover_AnswersWithin2s(t *testing.T) {
 			defer close(done)
 			leader.Raft().LeadershipTransferToServer(raft.ServerID(next), raft.ServerAddress(clustertest.AddressOf(next))).Error()
 		}()
-		errs, _ := answers(150, func(i int) error {
+		errs, _ := runConcurrently(150, func(i int) error {
 			time.Sleep(time.Duration(i) * 20 * time.Millisecond)
 			begun := time.Now()
 			var err error
@@ -316,7 +317,7 @@ func TestNode_SlowTakeover_AnswersWithin2s(t *testing.T) {
 	})
 }
 
-// busyMeter keeps the state machine busy for a while.
+// busyMeter delays a leader's state machine by 10 s per entry while busy is set.
 type busyMeter struct {
 	cluster.Meter
 	busy *atomic.Bool
@@ -331,9 +332,9 @@ func (m busyMeter) Led(lease.Result) {
 	}
 }
 
-// A node closes while a change of the members is committed and not applied. Raft may never
-// tell the outcome then.
-func TestClose_MembersChange(t *testing.T) {
+// A node is closed while a membership change is committed but not yet applied. Raft may then never
+// report the outcome of the change, and Close must not wait for it.
+func TestClose_DuringMembershipChange_Returns(t *testing.T) {
 	rounds := 10
 	if testing.Short() {
 		rounds = 2
@@ -350,13 +351,13 @@ func TestClose_MembersChange(t *testing.T) {
 			defer cancel()
 			gone := others(c, leader.ID())[0]
 			if _, err := leader.Remove(ctx, gone); !isUnknown(err) {
-				t.Errorf("the change ends with %v", err)
+				t.Errorf("the removal returned %v, want an unknown outcome", err)
 			}
 			busy.Store(false)
 			begun := time.Now()
 			c.Close(leader.ID())
 			if took := time.Since(begun); took > 15*time.Second {
-				t.Errorf("it took %v", took)
+				t.Errorf("Close took %v, want at most 15s", took)
 			}
 			c.Close(gone)
 		})

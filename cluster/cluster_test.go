@@ -31,13 +31,13 @@ func TestCluster_Failover_KeepsLeaseAndToken(t *testing.T) {
 		}
 		other := mustAcquire(t, second, acquire("jobs/hourly", "bob", "b1", 10*time.Second))
 		if other.Token <= g.Token {
-			t.Errorf("token %d after token %d", other.Token, g.Token)
+			t.Errorf("the new leader granted token %d, want more than the earlier token %d", other.Token, g.Token)
 		}
 		c.Start(first.ID())
 	})
 }
 
-// A follower sends clients to the leader and does nothing itself.
+// A follower does not execute an acquire, but redirects the client to the leader.
 func TestNode_Acquire_OnFollower_NamesLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})

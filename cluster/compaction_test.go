@@ -14,8 +14,8 @@ import (
 	"leasehold/cluster/clustertest"
 )
 
-// slowReads is a disk with the one coincidence that matters: a read of the last entry
-// that is being deleted begins before and ends after that.
+// slowReads is a disk that provokes a race with log compaction. A read of the last entry of a range
+// that is being deleted blocks until the deletion has finished.
 type slowReads struct{ cluster.Disk }
 
 func (d slowReads) Open() (*cluster.Stores, error) {
@@ -28,7 +28,7 @@ func (d slowReads) Open() (*cluster.Stores, error) {
 
 type slowLog struct {
 	raft.LogStore
-	deleting atomic.Uint64 // the last entry of a range, 0 if none is deleted
+	deleting atomic.Uint64 // last index of the range that is being deleted, or 0
 }
 
 func (l *slowLog) GetLog(i uint64, e *raft.Log) error {
@@ -45,8 +45,8 @@ func (l *slowLog) DeleteRange(first, last uint64) error {
 	return l.LogStore.DeleteRange(first, last)
 }
 
-// A leader that deletes old entries while it reads them for a follower sends none that
-// never was: the follower could not apply it, and would have it in its log for good.
+// A leader compacts its log while it reads entries for a follower. It must never send an entry that
+// was not in the log: the follower would store that entry permanently and could not apply it.
 func TestCluster_Compaction_InventsNoEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {

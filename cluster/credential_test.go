@@ -43,7 +43,7 @@ func (f *keyFiles) options() clustertest.Options {
 	}}
 }
 
-// stranger returns a transport that presents itself with a hello of its choice.
+// stranger returns a transport outside the cluster that identifies itself with the given hello.
 func stranger(t *testing.T, c *clustertest.Cluster, hello transport.Hello) *transport.Transport {
 	t.Helper()
 	tr, err := transport.Open(transport.Config{
@@ -70,7 +70,7 @@ func TestJoin_NeedsTheKeysOfTheMembers(t *testing.T) {
 			n4 := c.Start("n4")
 			time.Sleep(2 * time.Second)
 			if s := n4.Status(); s.Role != cluster.Starting || !strings.Contains(s.Waiting, reason) {
-				t.Errorf("n4 is %s: %s", s.Role, s.Waiting)
+				t.Errorf("n4 is %s and waits for %q, want it to wait for %q", s.Role, s.Waiting, reason)
 			}
 			c.Stop("n4")
 			untilMembers(c, "n1 voter, n2 voter, n3 voter")
@@ -103,7 +103,7 @@ func TestCredential_ImpersonatingAMember_IsRefused(t *testing.T) {
 		c.Start("n2") // it has never heard from n3
 		transfer(t, c, "n1")
 
-		hello.Keys = "" // as an older version would say
+		hello.Keys = "" // An older version does not send this field.
 		for _, credential := range []string{"", "guessed", ring.NodeCredential()} {
 			hello.Credential = credential
 			tr := stranger(t, c, hello)
@@ -114,7 +114,7 @@ func TestCredential_ImpersonatingAMember_IsRefused(t *testing.T) {
 				_, _, joinErr := tr.Join(t.Context(), address)
 				for _, err := range []error{raftErr, joinErr} {
 					if _, refused := errors.AsType[*transport.RefusedError](err); refused == ring.IsNodeCredential(credential) {
-						t.Errorf("%s with the credential %q: %v", address, credential, err)
+						t.Errorf("connecting to %s with the credential %q returned %v; want a refusal exactly if the credential is wrong", address, credential, err)
 					}
 				}
 			}
@@ -171,7 +171,7 @@ func TestJoin_InvalidHello_IsRefused(t *testing.T) {
 		} {
 			tr := stranger(t, c, hello)
 			if _, _, err := tr.Join(t.Context(), "n1:8000"); !asError(err, new(*transport.RefusedError)) {
-				t.Errorf("%+v: %v", hello, err)
+				t.Errorf("a join with the hello %+v returned %v, want a refusal", hello, err)
 			}
 			tr.Close()
 		}

@@ -10,7 +10,8 @@ import (
 	"leasehold/transport"
 )
 
-// Under load two nodes are never at the same index, and further apart than the recent hashes reach.
+// Under load, two nodes are never at the same applied index, and they are too far apart to compare
+// their most recent state hashes. The comparison must still find a common index.
 func TestComparison_FindsADifferenceAtAnyDistance(t *testing.T) {
 	applyUpTo := func(m *fsm.Machine, last uint64, holder string) {
 		for i := m.Marks()[1].Index + 1; i <= last; i++ {
@@ -32,7 +33,7 @@ func TestComparison_FindsADifferenceAtAnyDistance(t *testing.T) {
 				c.update([]transport.Mark{transport.Mark(marks[0]), transport.Mark(marks[1])}, own, uint64(applied))
 			}
 			if c.index == 0 || c.differs != (holder != "alice") {
-				t.Errorf("%s and has granted to %s: compared at index %d, differs %v", name, holder, c.index, c.differs)
+				t.Errorf("%s and has granted the lease to %s: compared at index %d, differs is %v; want a difference only for mallory", name, holder, c.index, c.differs)
 			}
 		}
 	}

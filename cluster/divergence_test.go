@@ -16,7 +16,7 @@ import (
 
 // corrupt grants a lease on one node only, without an entry in the log.
 func corrupt(n *cluster.Node) {
-	synctest.Wait() // Raft is not applying an entry
+	synctest.Wait() // Wait until Raft is not applying an entry.
 	last := n.Applied()
 	n.Machine().Apply(&raft.Log{
 		Index: last.Index, Term: last.Term, AppendedAt: time.UnixMilli(last.At),
@@ -24,7 +24,7 @@ func corrupt(n *cluster.Node) {
 	})
 }
 
-// flood proposes entries at a rate of 10,000 per second for that long, or until stop returns true.
+// flood proposes 10,000 entries per second for the duration d, or until stop returns true.
 func flood(leader *cluster.Node, d time.Duration, stop func() bool) {
 	for end := time.Now().Add(d); time.Now().Before(end) && !stop(); time.Sleep(10 * time.Millisecond) {
 		for range 100 {
@@ -63,13 +63,13 @@ func testDivergence(t *testing.T, role cluster.Role, loaded bool) {
 	}
 	c.Until("the node refuses reads", refuses)
 	if _, err := victim.Acquire(ctx, acquire("other", "bob", "1", time.Hour)); !isUnavailable(err) && !isNotLeader(err) {
-		t.Errorf("an acquire at the diverged node returned %v", err)
+		t.Errorf("an acquire at the diverged node returned %v, want Unavailable or NotLeader", err)
 	}
 	if victim.Ready() == nil {
 		t.Error("the diverged node is ready")
 	}
-	if err := failure(t, victim); !asError(err, new(*cluster.DivergedError)) || time.Since(begun) > 5*time.Second {
-		t.Fatalf("after %v the node stopped with: %v", time.Since(begun), err)
+	if err := awaitFailure(t, victim); !asError(err, new(*cluster.DivergedError)) || time.Since(begun) > 5*time.Second {
+		t.Fatalf("after %v the node stopped with %v, want a DivergedError within 5s", time.Since(begun), err)
 	}
 
 	// The others take over even if the process of the diverged node does not exit.
@@ -83,7 +83,7 @@ func testDivergence(t *testing.T, role cluster.Role, loaded bool) {
 		}
 	}
 	if _, err := c.TryStart(victim.ID()); !asError(err, new(*cluster.DivergedError)) {
-		t.Errorf("a restart returned %v", err)
+		t.Errorf("a restart returned %v, want a DivergedError", err)
 	}
 }
 
@@ -104,8 +104,8 @@ func TestDivergence_WithoutAMajority_IsOnlyReported(t *testing.T) {
 			}
 		}
 		c.Start("n3")
-		if err := failure(t, c.Node("n2")); !asError(err, new(*cluster.DivergedError)) {
-			t.Errorf("n2 stopped with: %v", err)
+		if err := awaitFailure(t, c.Node("n2")); !asError(err, new(*cluster.DivergedError)) {
+			t.Errorf("n2 stopped with %v, want a DivergedError", err)
 		}
 		c.Close("n2")
 		if _, err := leader.Remove(ctx, "n2"); err != nil {
@@ -115,14 +115,15 @@ func TestDivergence_WithoutAMajority_IsOnlyReported(t *testing.T) {
 	})
 }
 
-// A node that has stopped does not count against a correct node when another one diverges later.
+// n3 diverges and stops, and then n2 diverges. The two must not count as a majority against n1,
+// whose state is correct.
 func TestDivergence_OneAfterTheOther_SparesTheCorrectNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		leader := transfer(t, c, "n1")
 		time.Sleep(time.Second)
 		corrupt(c.Node("n3"))
-		failure(t, c.Node("n3"))
+		awaitFailure(t, c.Node("n3"))
 		c.Close("n3")
 		time.Sleep(time.Second)
 		corrupt(c.Node("n2"))

@@ -11,8 +11,8 @@ import (
 	"leasehold/faults"
 )
 
-// Disks that are slow, and serve under a leader, get another leader soon after that one
-// has died. A vote is on disk before it counts, so an election takes many flushes.
+// A cluster with slow disks still replaces a crashed leader in bounded time. Terms and votes must be
+// on disk before they count, so an election takes many fsyncs.
 func TestCluster_SlowDisks_ElectALeader(t *testing.T) {
 	rounds := 5
 	if testing.Short() {
@@ -20,12 +20,12 @@ func TestCluster_SlowDisks_ElectALeader(t *testing.T) {
 	}
 	for _, flush := range []time.Duration{50 * time.Millisecond, 300 * time.Millisecond, time.Second} {
 		t.Run(flush.String(), func(t *testing.T) {
-			for range rounds { // what is drawn at random differs
+			for range rounds { // Each round has different random timeouts.
 				synctest.Test(t, func(t *testing.T) {
 					c := clustertest.New(t, 3, clustertest.Options{Lab: true})
 					leader := c.Leader()
 					for _, id := range c.Running() {
-						begin(t, c, id, faults.Fault{Kind: faults.SlowFsync, DelayMillis: flush.Milliseconds()})
+						injectFault(t, c, id, faults.Fault{Kind: faults.SlowFsync, DelayMillis: flush.Milliseconds()})
 					}
 					time.Sleep(20 * time.Second)
 					c.Crash(leader.ID())
@@ -40,9 +40,9 @@ func TestCluster_SlowDisks_ElectALeader(t *testing.T) {
 	}
 }
 
-// A heartbeat comes at most H/5 and a round trip after the one before, H being the
-// heartbeat timeout. So nobody takes a living leader for dead if a round trip is no
-// longer than 4/5 of H. If it is longer than H, leaders hardly last.
+// Let H be the heartbeat timeout. A heartbeat arrives at most H/5 plus one round trip after the
+// previous heartbeat. So no follower starts an election against a healthy leader if a round trip
+// takes at most 4/5 of H. If a round trip takes longer than H, elections are frequent.
 func TestCluster_SlowLinks_FalseElections(t *testing.T) {
 	const oneWay = 60 * time.Millisecond
 	elections := func(heartbeat time.Duration) (n uint64) {
@@ -62,21 +62,22 @@ func TestCluster_SlowLinks_FalseElections(t *testing.T) {
 		return n
 	}
 	if n := elections(2 * oneWay * 5 / 4); n != 0 {
-		t.Errorf("%d elections in a minute with the shortest safe heartbeat timeout", n)
+		t.Errorf("%d elections in a minute with the shortest safe heartbeat timeout, want none", n)
 	}
 	if n := elections(2 * oneWay * 3 / 4); n < 10 {
 		t.Errorf("%d elections in a minute with a heartbeat timeout below a round trip, want many", n)
 	}
 }
 
-// A node has heard of a term and ends before it votes in it. Later it does vote: that is no sign
-// of a slow disk, for which it would have to wait longer in its next election.
+// A node raises its election timeout if saving a vote was slow. Here n2 saves a new term, crashes
+// before it saves its vote, and votes in that term after a restart. The long time between the two
+// writes must not be mistaken for a slow disk.
 func TestCluster_VoteInKnownTerm_IsNotSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		patient := ""
+		slowToCampaign := ""
 		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-			if cfg.ID == patient {
-				cfg.HeartbeatTimeout, cfg.ElectionTimeout = 5*time.Second, 5*time.Second // the other one asks it
+			if cfg.ID == slowToCampaign {
+				cfg.HeartbeatTimeout, cfg.ElectionTimeout = 5*time.Second, 5*time.Second // so that n1 becomes the candidate
 			}
 		}})
 		first := transfer(t, c, "n1")
@@ -92,23 +93,24 @@ func TestCluster_VoteInKnownTerm_IsNotSlow(t *testing.T) {
 		n2 := c.Start("n2")
 		c.Until("n2 knows the leader", func() bool { return n2.Ready() == nil })
 		c.Crash("n1")
-		_ = failure(t, n2)
+		_ = awaitFailure(t, n2)
 		c.Crash("n2")
 		c.Crash("n3")
-		c.Disk("n2").Before, patient = nil, "n2"
+		c.Disk("n2").Before, slowToCampaign = nil, "n2"
 		c.Start("n1")
 		n2 = c.Start("n2")
 		if leader := c.Leader(); leader.ID() != "n1" || leader.Status().Term != term+1 {
 			t.Fatalf("%s leads in term %d, want n1 in term %d", leader.ID(), leader.Status().Term, term+1)
 		}
 		if got := n2.Raft().ReloadableConfig().ElectionTimeout; got != 5*time.Second {
-			t.Errorf("its next election may take %v", got)
+			t.Errorf("n2 has an election timeout of %v, want the configured 5s", got)
 		}
 	})
 }
 
-// A leader asks a node for its vote that is down just then, and gets it when it no longer needs
-// it. That is no sign of a slow disk either.
+// A candidate requests the vote of a node that is down, and receives it only after that node has
+// restarted. The late vote must not be mistaken for a slow disk, which would raise the election
+// timeout.
 func TestCluster_VoteOfRestartedNode_IsNotSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -120,7 +122,7 @@ func TestCluster_VoteOfRestartedNode_IsNotSlow(t *testing.T) {
 			c.Start(dead)
 			time.Sleep(3 * time.Second)
 			if got := leader.Raft().ReloadableConfig().ElectionTimeout; got != cluster.DefaultConfig().ElectionTimeout {
-				t.Errorf("the next election of %s may take %v", leader.ID(), got)
+				t.Errorf("%s has an election timeout of %v, want the default", leader.ID(), got)
 			}
 		}
 	})
@@ -150,7 +152,7 @@ func TestCluster_OneSlowVote_DoesNotDelayALaterElection(t *testing.T) {
 		started := time.Now()
 		c.Leader()
 		if took := time.Since(started); took > cluster.DefaultConfig().FailoverBound() {
-			t.Errorf("the majority served after %v", took)
+			t.Errorf("the majority served after %v, want at most the failover bound", took)
 		}
 	})
 }

@@ -15,8 +15,8 @@ import (
 	"leasehold/lease"
 )
 
-// An unrenewed lease ends neither before its TTL has passed since the renewal
-// was applied, nor later than 50 ms and a commit after that.
+// A lease that is not renewed again expires no earlier than one TTL after its last renewal was
+// applied. It expires at most 50 ms plus the time of one commit later than that.
 func TestCluster_Expiry_Bounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -28,9 +28,9 @@ func TestCluster_Expiry_Bounds(t *testing.T) {
 			g := mustAcquire(t, leader, acquire(name, "h", "1", time.Second))
 			time.Sleep(time.Duration(i) * 47 * time.Millisecond)
 			mustRenew(t, leader, name, g)
-			applied := time.Now() // on the leader, since no time passes on the way back
+			applied := time.Now() // Renew returns at the virtual instant at which the leader applies the entry.
 			ended := untilFree(t, leader, name).Sub(applied)
-			commit := 2*latency + time.Millisecond // and how finely we look
+			commit := 2*latency + time.Millisecond // includes the polling interval of untilFree
 			if ended < time.Second || ended > 1050*time.Millisecond+commit {
 				t.Errorf("%s ended %v after its renewal, want 1s to 1.05s and a commit (%v)", name, ended, commit)
 			}
@@ -38,8 +38,8 @@ func TestCluster_Expiry_Bounds(t *testing.T) {
 	})
 }
 
-// untilFree waits until the lease is free in a node's own state, and returns
-// when that was, to the millisecond.
+// untilFree polls a node's local state every millisecond, and returns the time at which the lease is
+// no longer held.
 func untilFree(t *testing.T, n *cluster.Node, name string) time.Time {
 	t.Helper()
 	for range 60_000 {
@@ -52,31 +52,31 @@ func untilFree(t *testing.T, n *cluster.Node, name string) time.Time {
 	return time.Time{}
 }
 
-// A client that is refused, waits for as long as it was told and asks once more
-// gets the lease of a silent holder, every time.
+// A refused client that waits for RetryAfter and then retries once always gets the lease, provided
+// that the holder does not renew it.
 func TestNode_Acquire_RetryAfter_Suffices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		leader := c.Leader()
 		c.DelayAll(3 * time.Millisecond)
-		errs, _ := answers(100, func(i int) error {
+		errs, _ := runConcurrently(100, func(i int) error {
 			name := fmt.Sprint("job/", i)
 			ttl := time.Duration(100+37*i) * time.Millisecond
 			if _, err := leader.Acquire(ctx, acquire(name, "silent", "1", ttl)); err != nil {
 				return err
 			}
-			time.Sleep(ttl * time.Duration(i%4) / 3) // early, in between, when it runs out
+			time.Sleep(ttl * time.Duration(i%4) / 3) // 0, 1/3, 2/3 or all of the TTL
 			_, err := leader.Acquire(ctx, acquire(name, "next", "2", time.Second))
 			if err == nil {
-				return nil // it came late enough
+				return nil // The lease had already expired.
 			}
 			var refused *cluster.Refusal
 			if !errors.As(err, &refused) || !errors.Is(err, lease.ErrHeld) || refused.RetryAfter <= 0 || refused.RetryAfter > ttl {
-				return fmt.Errorf("refused by %v, retry after %v, TTL %v", err, refused.RetryAfter, ttl)
+				return fmt.Errorf("the acquire returned %v with RetryAfter %v, want ErrHeld and at most the TTL of %v", err, refused.RetryAfter, ttl)
 			}
 			time.Sleep(refused.RetryAfter)
 			if _, err := leader.Acquire(ctx, acquire(name, "next", "3", time.Second)); err != nil {
-				return fmt.Errorf("asked again after %v: %w", refused.RetryAfter, err)
+				return fmt.Errorf("the retry after %v failed: %w", refused.RetryAfter, err)
 			}
 			return nil
 		})
@@ -88,9 +88,8 @@ func TestNode_Acquire_RetryAfter_Suffices(t *testing.T) {
 	})
 }
 
-// A renewal that reached the leader before the deadline wins, also when its
-// commit takes longer than what was left; a client that asks for the lease in
-// between is refused.
+// A renewal that reaches the leader before the deadline succeeds, even if it is committed after the
+// deadline. Another client that tries to acquire the lease in the meantime is refused.
 func TestNode_Renew_InFlightAtTheDeadline_Wins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -109,14 +108,14 @@ func TestNode_Renew_InFlightAtTheDeadline_Wins(t *testing.T) {
 			})
 			time.Sleep(60 * time.Millisecond) // the deadline has passed
 			if _, err := leader.Acquire(ctx, acquire("job", "other", "2", time.Second)); !errors.Is(err, lease.ErrHeld) {
-				t.Errorf("another client is told %v, want that the lease is held", err)
+				t.Errorf("another client's acquire returned %v, want ErrHeld", err)
 			}
 			renewing.Wait()
 			if renewed != nil {
-				t.Fatalf("the renewal: %v", renewed)
+				t.Fatalf("the renewal failed: %v", renewed)
 			}
 			if applied.Before(acquired.Add(time.Second)) {
-				t.Fatal("the commit took too little time; this test shows nothing")
+				t.Fatal("the renewal was committed before the deadline, so the test checks nothing")
 			}
 			acquired = applied
 		}
@@ -126,8 +125,8 @@ func TestNode_Renew_InFlightAtTheDeadline_Wins(t *testing.T) {
 	})
 }
 
-// Somebody else who knows the token cannot keep a lease from ending by renewing
-// in vain, again and again.
+// A renewal in flight postpones the expiry only if it comes from the holder. Another client that
+// knows the token cannot keep the lease alive with a stream of renewals that will be refused.
 func TestNode_Renew_ByAnother_DoesNotHoldExpiryBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -136,12 +135,12 @@ func TestNode_Renew_ByAnother_DoesNotHoldExpiryBack(t *testing.T) {
 		acquired := time.Now()
 		c.DelayAll(50 * time.Millisecond)
 		var strangers sync.WaitGroup
-		for i := range 300 { // at any moment ten of them are on their way
+		for i := range 300 { // About ten renewals are in flight at any time.
 			strangers.Go(func() {
 				time.Sleep(time.Duration(i) * 10 * time.Millisecond)
 				_, err := leader.Renew(ctx, lease.Renew{Name: "job", Holder: "stranger", Token: g.Token})
 				if !errors.Is(err, lease.ErrNotHolder) && !errors.Is(err, lease.ErrLost) {
-					t.Errorf("renewal %d: %v", i, err)
+					t.Errorf("renewal %d returned %v, want ErrNotHolder or ErrLost", i, err)
 				}
 			})
 		}
@@ -167,8 +166,8 @@ func countEntries(t *testing.T, n *cluster.Node, kind string) (count int) {
 	return count
 }
 
-// A new leader gives every lease its full TTL: the deadline that the old leader
-// had set does not strike, and neither does an Expire of the old term.
+// A new leader gives every lease its full TTL again. Neither the old leader's deadline nor an Expire
+// command from the old term ends the lease.
 func TestCluster_LeaderChange_FullTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -187,7 +186,7 @@ func TestCluster_LeaderChange_FullTTL(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r := future.Response().(lease.Result); !errors.Is(r.Err, lease.ErrOldTerm) {
-			t.Errorf("an Expire of the old term came to %v, want moot", r.Err)
+			t.Errorf("an Expire from the old term returned %v, want ErrOldTerm", r.Err)
 		}
 		if ended := untilFree(t, leader, "job").Sub(changed); ended < time.Second || ended > 1100*time.Millisecond {
 			t.Errorf("the lease ended %v after the change of leader, want its full TTL of 1s", ended)
@@ -195,8 +194,8 @@ func TestCluster_LeaderChange_FullTTL(t *testing.T) {
 	})
 }
 
-// When 20,000 leases run out together, all of them end, and clients of other
-// leases hardly notice.
+// When 20,000 leases reach their deadline together, all of them expire within a second, and acquires
+// of other leases are delayed by at most a few commits.
 func TestCluster_Expiry_Storm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -208,12 +207,12 @@ func TestCluster_Expiry_Storm(t *testing.T) {
 		const latency = 2 * time.Millisecond
 		var acquired time.Time
 		for first := 0; first < leases; first += 500 {
-			errs, took := answers(500, func(i int) error {
+			errs, took := runConcurrently(500, func(i int) error {
 				_, err := leader.Acquire(ctx, acquire(fmt.Sprint("storm/", first+i), "h", "1", 10*time.Second))
 				return err
 			})
 			if err := errors.Join(errs...); err != nil || took > 100*time.Millisecond {
-				t.Fatalf("500 leases: %v in %v", err, took)
+				t.Fatalf("acquiring 500 leases returned %v after %v, want success within 100ms", err, took)
 			}
 		}
 		acquired = time.Now()
@@ -238,7 +237,7 @@ func TestCluster_Expiry_Storm(t *testing.T) {
 			t.Errorf("%d leases are left, want the 100 others", left)
 		}
 		if took > time.Second {
-			t.Errorf("the last ended %v late", took)
+			t.Errorf("the last lease expired %v after its deadline, want at most 1s", took)
 		}
 		if slowest > 10*2*latency {
 			t.Errorf("another acquire took %v in the storm, want a few commits of %v", slowest, 2*latency)
@@ -246,16 +245,15 @@ func TestCluster_Expiry_Storm(t *testing.T) {
 	})
 }
 
-// Requests that come in a burst are committed together: the last of them waits
-// for a few round trips of replication, not for the next time that Raft happens
-// to look for entries that were left over.
+// A burst of requests is committed in batches within a few round trips. No request waits for the
+// timer with which Raft periodically sends leftover entries.
 func TestCluster_Burst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		leader := c.Leader()
 		c.DelayAll(time.Millisecond)
 		time.Sleep(time.Second)
-		errs, slowest := answers(3000, func(i int) error {
+		errs, slowest := runConcurrently(3000, func(i int) error {
 			_, err := leader.Acquire(ctx, acquire(fmt.Sprint("job/", i), "h", "1", time.Minute))
 			return err
 		})
@@ -264,12 +262,13 @@ func TestCluster_Burst(t *testing.T) {
 		}
 		// 3,000 entries are six batches; a batch takes two milliseconds.
 		if slowest > 30*time.Millisecond {
-			t.Errorf("the slowest took %v", slowest)
+			t.Errorf("the slowest acquire took %v, want at most 30ms", slowest)
 		}
 	})
 }
 
-// The longest TTL that there is lasts, and does not end at once.
+// The largest possible TTL does not overflow the deadline, which would make the lease expire
+// immediately.
 func TestCluster_LongestTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		longest := time.Duration(math.MaxInt64).Truncate(time.Millisecond)

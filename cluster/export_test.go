@@ -13,14 +13,14 @@ import (
 	"leasehold/lease"
 )
 
-// Raft lets tests do what no client can: put any entry into the log, hand
-// leadership to a certain node.
+// Raft exposes the Raft library, so that a test can append any entry or transfer leadership to a
+// chosen node.
 func (n *Node) Raft() *raft.Raft { return n.raft }
 
 // MaxQueue is the number of proposals that can wait for the proposer.
 const MaxQueue = maxQueue
 
-// Snapshot is what a leader sends to a node that is too far behind.
+// Snapshot is a stored snapshot, which a test can send to another node.
 type Snapshot struct {
 	meta *raft.SnapshotMeta
 	data []byte
@@ -42,10 +42,10 @@ func (n *Node) Snapshot() (s Snapshot, err error) {
 	return s, err
 }
 
-// Index of the last entry in the snapshot.
+// Index returns the index of the last entry that the snapshot covers.
 func (s Snapshot) Index() uint64 { return s.meta.Index }
 
-// Send sends a snapshot as the leader of that term would, whether or not this node leads.
+// Send sends an InstallSnapshot request with the given term, even if this node is not the leader.
 func (n *Node) Send(s Snapshot, to *Node, term uint64) error {
 	return n.sendSnapshot(n.shim.NetworkTransport, raftfix.Route(raftID(to.identity.get()), raft.ServerAddress(to.cfg.Address)), s, to, term)
 }
@@ -65,12 +65,12 @@ func (n *Node) sendSnapshot(by raft.Transport, target raft.ServerAddress, s Snap
 	}, new(raft.InstallSnapshotResponse), bytes.NewReader(s.data))
 }
 
-// Confirm is the confirmation of a read that this node would answer as the
-// leader of that term.
+// Confirm runs the leadership check of a linearizable read, as if this node were the leader of the
+// given term.
 func (n *Node) Confirm(ctx context.Context, term uint64) error { return n.peers.confirm(ctx, term) }
 
-// Propose proposes a command as a request does. The outcome is its error, and false as
-// long as there is none.
+// Propose passes a command to the proposer without waiting for the result. The returned function
+// reports the proposal's error and whether the proposal has finished.
 func (n *Node) Propose(c lease.Command) (outcome func() (err error, known bool)) {
 	p := n.proposer.propose(&proposal{term: n.raft.CurrentTerm(), command: c})
 	return func() (error, bool) {
@@ -83,7 +83,7 @@ func (n *Node) Propose(c lease.Command) (outcome func() (err error, known bool))
 	}
 }
 
-// Heartbeat sends what a leader of that term sends all the time.
+// Heartbeat sends an empty AppendEntries request with the given term, as a leader would.
 func (n *Node) Heartbeat(to *Node, term uint64) error {
 	id, self := raftID(to.identity.get()), []byte(n.cfg.Address)
 	return n.shim.NetworkTransport.AppendEntries(id, raftfix.Route(id, raft.ServerAddress(to.cfg.Address)), &raft.AppendEntriesRequest{
@@ -92,7 +92,8 @@ func (n *Node) Heartbeat(to *Node, term uint64) error {
 	}, new(raft.AppendEntriesResponse))
 }
 
-// What Restore does to the state of a backup, without a folder.
+// These are the steps that Restore applies to the state in a backup. Tests can call them without a
+// data directory.
 var (
 	ContinueAfter = continueAfter
 	StartAnew     = endAllGrants
@@ -111,7 +112,8 @@ func (n *Node) TransferUnchecked(id string) error {
 	return &NoMember{ID: id}
 }
 
-// ProposeInTerm proposes a command that was decided in that term, and waits for the outcome.
+// ProposeInTerm proposes a command on behalf of the leadership of the given term, and waits for the
+// outcome.
 func (n *Node) ProposeInTerm(term uint64, c lease.Command) error {
 	p := n.proposer.propose(&proposal{term: term, command: c})
 	<-p.done
@@ -124,7 +126,8 @@ func (n *Node) ApplyInTerm(term uint64, c lease.Command) error {
 	return n.shim.ApplyInTerm(term, fsm.EncodeCommand(c)).Error()
 }
 
-// Withdraw withdraws this node until the watchdog's next check.
+// Withdraw makes this node give up leadership and stay out of elections until the watchdog's next
+// check.
 func (n *Node) Withdraw() { n.withdrawal.begin(errors.New("withdrawn by a test")) }
 
 // ReportsCrash reports whether this node tells others that its leader has crashed.

@@ -15,8 +15,8 @@ import (
 	"leasehold/lease"
 )
 
-// After a full stop and start of all nodes leases, the memory of ended grants
-// and the cluster's id are there, and tokens go on rising.
+// Held leases, the records of ended grants and the cluster ID survive a restart of all nodes, and
+// tokens continue to increase.
 func TestCluster_RestartOfAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -27,7 +27,7 @@ func TestCluster_RestartOfAll(t *testing.T) {
 			gone := mustAcquire(t, leader, acquire(fmt.Sprint("gone/", round), "h", "1", time.Hour))
 			mustRelease(t, leader, fmt.Sprint("gone/", round), gone)
 			if held.Token <= top || gone.Token <= held.Token {
-				t.Errorf("round %d: tokens %d and %d after %d", round, held.Token, gone.Token, top)
+				t.Errorf("round %d: got tokens %d and %d, want increasing tokens above %d", round, held.Token, gone.Token, top)
 			}
 			top = gone.Token
 			clusterID := leader.Status().ClusterID
@@ -49,11 +49,11 @@ func TestCluster_RestartOfAll(t *testing.T) {
 				}
 				_, err := leader.Acquire(ctx, acquire(fmt.Sprint("gone/", i), "h", "1", time.Hour))
 				if !errors.Is(err, lease.ErrRequestEnded) {
-					t.Errorf("round %d: repeating the request of a released grant: %v, want that it has ended", round, err)
+					t.Errorf("round %d: repeating the request of a released grant returned %v, want ErrRequestEnded", round, err)
 				}
 			}
 			if got := leader.Status().ClusterID; got != clusterID {
-				t.Errorf("round %d: the cluster id was %s and is %s", round, clusterID, got)
+				t.Errorf("round %d: the cluster ID changed from %s to %s", round, clusterID, got)
 			}
 		}
 	})
@@ -92,10 +92,10 @@ func TestCluster_FiftyLeaderCrashes(t *testing.T) {
 	})
 }
 
-// Replication to a follower goes on after it has answered no, under load, again
-// and again. Raft's pipelined replication would stop there for good. The noes
-// come of a full disk; a process would end itself then, this node goes on.
-func TestCluster_FollowerSaysNo_CatchesUp(t *testing.T) {
+// Under load, replication to a follower continues after the follower has repeatedly rejected
+// entries. The library's pipelined replication would stop permanently. A full disk causes the
+// rejections. A real server would exit on that error, but the node in this test keeps running.
+func TestCluster_FollowerRejectsEntries_CatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		id := c.Follower().ID()
@@ -128,17 +128,17 @@ func TestCluster_FollowerSaysNo_CatchesUp(t *testing.T) {
 		}
 		clients.Wait()
 		if n := refused.Load(); n < 2 {
-			t.Errorf("only %d writes were refused; this test shows nothing", n)
+			t.Errorf("only %d writes were refused, so the test checks nothing", n)
 		}
 		last := leader.Status().AppliedIndex
 		begun := time.Now()
 		c.Until("the follower has caught up", func() bool { return follower.Status().AppliedIndex >= last })
-		t.Logf("it needed %v", time.Since(begun))
+		t.Logf("the follower caught up in %v", time.Since(begun))
 	})
 }
 
-// Of five nodes three can serve; when three are gone the others refuse within
-// 2 s, say why, and name those that they reach.
+// Five nodes tolerate two crashes. After a third crash, the remaining nodes fail every request
+// within 2 s. Their error reports the lack of a quorum and lists the reachable nodes.
 func TestCluster_FiveNodes_Quorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 5, clustertest.Options{})
@@ -154,7 +154,7 @@ func TestCluster_FiveNodes_Quorum(t *testing.T) {
 		begun := time.Now()
 		for time.Since(begun) < 4*time.Second {
 			for _, id := range left {
-				errs, took := answers(2, func(i int) error {
+				errs, took := runConcurrently(2, func(i int) error {
 					if i == 0 {
 						_, err := c.Node(id).Acquire(ctx, acquire("other", id, time.Now().String(), time.Hour))
 						return err
@@ -163,17 +163,17 @@ func TestCluster_FiveNodes_Quorum(t *testing.T) {
 					return err
 				})
 				if took > 2*time.Second {
-					t.Errorf("%s took %v", id, took)
+					t.Errorf("%s responded after %v, want at most 2s", id, took)
 				}
 				for _, err := range errs {
 					if err == nil {
 						t.Fatalf("%s served without a quorum", id)
 					}
 					if time.Since(begun) > 2*time.Second && !isUnavailable(err, cluster.NoQuorum) {
-						t.Errorf("%v after the loss %s says %v, want no_quorum", time.Since(begun), id, err)
+						t.Errorf("%v after the third crash, %s returned %v, want no_quorum", time.Since(begun), id, err)
 					}
 					if isUnavailable(err, cluster.NoQuorum) && !strings.Contains(err.Error(), fmt.Sprint(left)) {
-						t.Errorf("%s does not name the two that it reaches %v: %v", id, left, err)
+						t.Errorf("the error of %s does not list the reachable nodes %v: %v", id, left, err)
 					}
 				}
 			}
@@ -184,8 +184,8 @@ func TestCluster_FiveNodes_Quorum(t *testing.T) {
 	})
 }
 
-// The same request makes one grant however often it is sent and whoever leads;
-// once that grant is over the request is, too.
+// An acquire makes only one grant, however often it is retried and whichever node is the leader.
+// After that grant has ended, a retry is refused with ErrRequestEnded.
 func TestCluster_SameRequest_AcrossFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -196,7 +196,7 @@ func TestCluster_SameRequest_AcrossFailover(t *testing.T) {
 		leader := c.Leader()
 		out, err := leader.Acquire(ctx, request)
 		if err != nil || !out.Result.Replayed || out.Result.Lease.Grant.Token != g.Token {
-			t.Fatalf("asked again: %+v, %v, want token %d replayed", out, err, g.Token)
+			t.Fatalf("the retry returned %+v, %v; want a replay of token %d", out, err, g.Token)
 		}
 		mustRelease(t, leader, "job", g)
 		c.Start(crashed)
@@ -204,18 +204,18 @@ func TestCluster_SameRequest_AcrossFailover(t *testing.T) {
 		_, err = leader.Acquire(ctx, request)
 		var refused *cluster.Refusal
 		if !errors.Is(err, lease.ErrRequestEnded) || !errors.As(err, &refused) || refused.Result.Ended.Token != g.Token || refused.Result.Ended.How != lease.Released {
-			t.Errorf("asked again after the release: %v, want that token %d was released", err, g.Token)
+			t.Errorf("the retry after the release returned %v, want ErrRequestEnded with the release of token %d", err, g.Token)
 		}
 		out, err = leader.Release(ctx, lease.Release{Name: "job", Holder: "h", Token: g.Token})
 		if err != nil || !out.Result.Already {
-			t.Errorf("releasing again: %+v, %v, want that it had been already", out, err)
+			t.Errorf("a second release returned %+v, %v; want success with Already set", out, err)
 		}
 	})
 }
 
-// A leader that is cut off answers every request within 2 s with what it knows,
-// refuses reads, labels stale ones, and ends nothing; when all are together
-// again every lease has its full TTL.
+// Without a quorum, the leader fails every write and linearizable read within 2 s, and expires no
+// lease. Stale reads still work and are marked as stale. After the partition has healed, the lease
+// gets its full TTL again.
 func TestCluster_NoQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -228,7 +228,7 @@ func TestCluster_NoQuorum(t *testing.T) {
 		cut := time.Now()
 		unknown := 0
 		for time.Since(cut) < 5*time.Second {
-			errs, slowest := answers(4, func(i int) (err error) {
+			errs, slowest := runConcurrently(4, func(i int) (err error) {
 				switch i {
 				case 0:
 					_, err = leader.Acquire(ctx, acquire("other", "h", time.Now().String(), time.Second))
@@ -242,19 +242,19 @@ func TestCluster_NoQuorum(t *testing.T) {
 				return err
 			})
 			if slowest > 2*time.Second {
-				t.Errorf("an answer took %v", slowest)
+				t.Errorf("a response took %v, want at most 2s", slowest)
 			}
 			for i, err := range errs {
 				if isUnknown(err) && i < 3 {
 					unknown++
 				} else if !isUnavailable(err) {
-					t.Errorf("%v after the cut request %d came to %v", time.Since(cut), i, err)
+					t.Errorf("%v after the partition began, request %d returned %v; want Unavailable, or an unknown outcome for a write", time.Since(cut), i, err)
 				}
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
 		if unknown == 0 {
-			t.Error("no request was in flight when leadership was lost; this test shows too little")
+			t.Error("no write was in flight when the leader stepped down, so the test did not cover unknown outcomes")
 		}
 		for _, id := range c.Running() {
 			view, read, err := c.Node(id).Lease(ctx, "job", cluster.Stale)
@@ -262,7 +262,7 @@ func TestCluster_NoQuorum(t *testing.T) {
 				t.Errorf("%s: %+v, %v, want the lease still held", id, view, err)
 			}
 			if read.Consistency != cluster.Stale || view.Remaining >= 0 || read.Index == 0 || read.LastContact < 3*time.Second {
-				t.Errorf("%s: read %+v, remaining %v; want it labelled as stale, with no time left known", id, read, view.Remaining)
+				t.Errorf("%s: the read is %+v with %v remaining; want it marked as stale, with an unknown remaining time", id, read, view.Remaining)
 			}
 		}
 		c.Heal()
@@ -271,14 +271,14 @@ func TestCluster_NoQuorum(t *testing.T) {
 		serving := time.Now()
 		ended := untilFree(t, next, "job")
 		if ended.Sub(healed) < 2*time.Second || ended.Sub(serving) > 2100*time.Millisecond {
-			t.Errorf("the lease ended %v after the healing, %v after the leader served; want its full TTL of 2s", ended.Sub(healed), ended.Sub(serving))
+			t.Errorf("the lease ended %v after the partition healed and %v after the new leader began to serve; want its full TTL of 2s", ended.Sub(healed), ended.Sub(serving))
 		}
 	})
 }
 
-// A leader that is alone on its side ends no lease there, although its deadline
-// passes; those on the other side give it its full TTL, and what they did is
-// what holds when all are together again.
+// An isolated leader cannot expire a lease, although the deadline passes. The majority elects a new
+// leader, which gives the lease its full TTL, expires it and grants it again. After the partition
+// has healed, the old leader adopts the state of the majority.
 func TestCluster_IsolatedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -291,7 +291,7 @@ func TestCluster_IsolatedLeader(t *testing.T) {
 		cut := time.Now()
 		next := c.Leader(rest...)
 		if serving := time.Since(cut); serving > cluster.DefaultConfig().FailoverBound() {
-			t.Errorf("the others needed %v", serving)
+			t.Errorf("the majority served after %v, want at most the failover bound", serving)
 		}
 		if ended := untilFree(t, next, "job").Sub(cut); ended < time.Second {
 			t.Errorf("the lease ended %v after the change of leader, want its full TTL", ended)
@@ -304,7 +304,7 @@ func TestCluster_IsolatedLeader(t *testing.T) {
 		c.Heal()
 		c.Until("the old leader has the new state", func() bool { return token(leader, "job") == after.Token })
 		if _, err := next.Renew(ctx, lease.Renew{Name: "job", Holder: "h", Token: g.Token}); !errors.Is(err, lease.ErrLost) {
-			t.Errorf("the old holder renews: %v, want that its lease is lost", err)
+			t.Errorf("the old holder's renewal returned %v, want ErrLost", err)
 		}
 	})
 }

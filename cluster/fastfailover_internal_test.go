@@ -24,7 +24,8 @@ func TestBestCandidate_ComparesLastTermThenLastIndexThenID(t *testing.T) {
 	}
 }
 
-// The last contact is long ago, as it is for a follower that has just resumed after a pause.
+// The last contact was long ago, as it is for a follower that has just resumed after a pause. The
+// leader must still count as silent only after silenceChecks checks without a new contact.
 func TestSilence_CountsChecksInsteadOfTime(t *testing.T) {
 	var s silence
 	for _, seconds := range []int64{1, 2} {

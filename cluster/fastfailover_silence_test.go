@@ -14,8 +14,9 @@ import (
 // silenceNoticed is the time after which every follower has noticed that its leader is silent.
 var silenceNoticed = heartbeatTimeout*11/10 + time.Millisecond
 
-// Raft's timers alone meet the limit only rarely. They are random, and now and then fire on the best
-// candidate before fast failover acts, so not every failover has to be fast.
+// Without fast failover, Raft's randomized timers would rarely meet the limit. Sometimes a timer
+// fires on the best candidate before fast failover acts, so the test requires only two of eight
+// failovers to be fast.
 func TestFastFailover_ReplacesSilentLeaderAfterOneTimeout(t *testing.T) {
 	for name, silence := range map[string]func(*clustertest.Cluster, *cluster.Node){
 		"partitioned": func(c *clustertest.Cluster, leader *cluster.Node) { c.Isolate(leader.ID()) },
@@ -61,7 +62,8 @@ func TestFastFailover_ReplacesSilentLeaderAfterOneTimeout(t *testing.T) {
 	}
 }
 
-// Each follower loses the leader just after the previous follower has heard it again.
+// Each follower stops hearing the leader just after the previous follower has heard it again. A
+// majority hears the leader at all times, so no election may start.
 func TestFastFailover_KeepsLeaderThatMajorityHears(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})

@@ -36,7 +36,7 @@ func followersOf(c *clustertest.Cluster, leader *cluster.Node) []string {
 	return slices.DeleteFunc(c.Running(), func(id string) bool { return id == leader.ID() })
 }
 
-// slowVotes makes each write of a vote take that long.
+// slowVotes delays each write of a vote by d on all running nodes.
 func slowVotes(c *clustertest.Cluster, d time.Duration) {
 	for _, id := range c.Running() {
 		c.Disk(id).SetBefore(func(w clustertest.Write) error {
@@ -48,8 +48,8 @@ func slowVotes(c *clustertest.Cluster, d time.Duration) {
 	}
 }
 
-// mustFailOverFast crashes the leader, and returns its successor. That must have been elected in
-// the next term, and before any timer could fire.
+// mustFailOverFast crashes the leader and returns its successor. It fails the test unless the
+// successor is elected in the next term, before any of Raft's timers could fire.
 func mustFailOverFast(t *testing.T, c *clustertest.Cluster, old *cluster.Node) *cluster.Node {
 	t.Helper()
 	term, crashed := old.Status().Term, time.Now()
@@ -105,7 +105,7 @@ func TestFastFailover_ReplacesSuccessorThatCrashesImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 5, clustertest.Options{})
 		old := settledLeader(c)
-		slowVotes(c, 40*time.Millisecond) // so that the successor crashes during a long pause of the first suspicion
+		slowVotes(c, 40*time.Millisecond) // so that the successor crashes while the followers are still handling the first crash
 		mustFailOverFast(t, c, mustFailOverFast(t, c, old))
 	})
 }
@@ -136,7 +136,8 @@ func TestFastFailover_ChoosesMostUpToDateLog(t *testing.T) {
 	})
 }
 
-// A former leader has pooled connections to the process that a follower was before its restart.
+// A former leader still has pooled connections to a follower that has since restarted. Those dead
+// connections must not delay its election.
 func TestFastFailover_ReachesVoterThatWasRestarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -153,7 +154,8 @@ func TestFastFailover_ReachesVoterThatWasRestarted(t *testing.T) {
 	})
 }
 
-// A node with the feature off behaves like one of an older version: it never reports.
+// A node with fast failover turned off behaves like a node of an older version: it never reports
+// that the leader has crashed.
 func TestFastFailover_NeedsReportsOfMajority(t *testing.T) {
 	for _, tc := range []struct {
 		size int
@@ -197,7 +199,8 @@ func TestFastFailover_WaitsForLateReport(t *testing.T) {
 	})
 }
 
-// All connections of the leader are reset, but its address is unreachable instead of refusing.
+// All connections of the leader are reset, but dials to it fail with "host unreachable". Only
+// "connection refused" shows that a process has crashed.
 func TestFastFailover_IgnoresErrorsOtherThanRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := firewall{cause: syscall.EHOSTUNREACH}
@@ -357,7 +360,9 @@ func TestFastFailover_SkipsWithdrawnNode(t *testing.T) {
 	})
 }
 
-// A report that arrived just when the others stop waiting for it would result in two candidates.
+// A node that was withdrawn from elections when it noticed the crash must not report the crash
+// later. A report that arrives just when the others stop waiting for it could result in two
+// candidates.
 func TestFastFailover_DoesNotReportAfterWithdrawalHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f firewall
@@ -394,7 +399,9 @@ func TestFastFailover_IgnoresEarlierRefusal(t *testing.T) {
 	})
 }
 
-// The first follower has seen a report of the second, but not that the leader has reconnected to it.
+// The second follower reports a crash and then hears the leader again, but the first follower sees
+// only the report. When the first follower later loses the leader, it must not count that old
+// report.
 func TestFastFailover_IgnoresEarlierReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f firewall
@@ -477,7 +484,7 @@ func TestFastFailover_StopsProbingWhenElectionBegins(t *testing.T) {
 	})
 }
 
-func TestFastFailover_EndsHoldEarly(t *testing.T) {
+func TestFastFailover_StopsHoldingRequestOnCancelOrReconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f firewall
 		c := clustertest.New(t, 3, clustertest.Options{Configure: f.install})
@@ -521,12 +528,12 @@ func TestFastFailover_HoldsNothingWithoutLeader(t *testing.T) {
 
 // firewall resets and refuses the connections that one node dials to another.
 type firewall struct {
-	mu      sync.Mutex // guards what follows
-	cause   error      // of a dial that is refused; nil means ECONNREFUSED
+	mu      sync.Mutex // guards the fields below
+	cause   error      // error of a refused dial; nil means ECONNREFUSED
 	refused map[[2]string]bool
 	open    map[[2]string][]net.Conn
 	resets  int
-	dials   int // that were refused
+	dials   int // number of refused dials
 }
 
 func (f *firewall) install(cfg *cluster.Config) {
@@ -557,7 +564,7 @@ func (f *firewall) refuse(from, to string) {
 	f.reset(from, to)
 }
 
-// separate is refuse in both directions.
+// separate calls refuse for both directions.
 func (f *firewall) separate(a, b string) {
 	f.refuse(a, b)
 	f.refuse(b, a)

@@ -15,9 +15,10 @@ import (
 	"leasehold/fsm"
 )
 
-// A leader that hears of a newer term puts nothing more into its log, least of all under
-// that term: there it is another leader's to say what an index stands for.
-func TestCluster_HeartbeatOfANewerTerm_StampsNoEntry(t *testing.T) {
+// A leader that receives a heartbeat with a newer term appends no more entries. In particular, it
+// must not append an entry with the newer term, which could conflict with an entry of that term's
+// real leader at the same index.
+func TestCluster_HeartbeatOfANewerTerm_AppendsNoEntryInThatTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stored storedAcquires
 		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
@@ -34,12 +35,12 @@ func TestCluster_HeartbeatOfANewerTerm_StampsNoEntry(t *testing.T) {
 		stored.mu.Lock()
 		defer stored.mu.Unlock()
 		if len(stored.terms) == 0 || slices.Max(stored.terms) > term {
-			t.Errorf("acquires were stored under the terms %v, though nobody has led after term %d", stored.terms, term)
+			t.Errorf("acquires were stored with the terms %v, want at least one and none above term %d", stored.terms, term)
 		}
 	})
 }
 
-// storedAcquires are the terms of all acquires that some node has put into its log.
+// storedAcquires records the term of every acquire that any node has stored in its log.
 type storedAcquires struct {
 	mu    sync.Mutex
 	terms []uint64
@@ -106,26 +107,26 @@ func TestCluster_HeartbeatDuringAnElection_KeepsTheTerm(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		disk := terms[candidate]
-		disk.writing <- struct{}{} // it writes no more
+		disk.writing <- struct{}{} // Block further writes while the test reads saved.
 		saved := slices.Clone(disk.saved)
 		<-disk.writing
 		for i, term := range saved {
 			if i > 0 && term < saved[i-1] {
-				t.Errorf("%s has saved the terms %v", candidate, saved)
+				t.Errorf("%s has saved the terms %v, want them never to decrease", candidate, saved)
 			}
 		}
 		if term := c.Node(candidate).Status().Term; term < saved[len(saved)-1] {
-			t.Errorf("%s is in term %d and has saved %v", candidate, term, saved)
+			t.Errorf("%s is in term %d, which is below the last of its saved terms %v", candidate, term, saved)
 		}
 	})
 }
 
-// slowTerms is a disk on which a new term takes its time.
+// slowTerms is a disk that records every saved term, and lets a test delay those writes.
 type slowTerms struct {
 	cluster.Disk
-	writing chan struct{} // buffered 1: one write at a time, as in a file
-	begins  func()        // a new term
-	saved   []uint64      // terms
+	writing chan struct{} // semaphore that allows one write at a time, as a file does
+	begins  func()        // called before a term is saved
+	saved   []uint64      // all saved terms, in order
 }
 
 func (d *slowTerms) Open() (*cluster.Stores, error) {

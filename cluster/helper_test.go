@@ -45,7 +45,7 @@ func mustRelease(t *testing.T, n *cluster.Node, name string, g *lease.Grant) {
 	}
 }
 
-// token is that of the live grant in a node's own state, 0 if there is none.
+// token returns the token of a lease in a node's local state, or 0 if the lease is not held.
 func token(n *cluster.Node, name string) (token uint64) {
 	n.Machine().View(func(table *lease.Table) {
 		if l := table.Get(name); l.State() == lease.Held {
@@ -55,7 +55,7 @@ func token(n *cluster.Node, name string) (token uint64) {
 	return token
 }
 
-// transfer hands leadership to a certain node and returns it once it serves.
+// transfer makes the given node the leader, and returns that node once it serves requests.
 func transfer(t *testing.T, c *clustertest.Cluster, to string) *cluster.Node {
 	t.Helper()
 	if leader := c.Leader(); leader.ID() != to {
@@ -67,12 +67,13 @@ func transfer(t *testing.T, c *clustertest.Cluster, to string) *cluster.Node {
 	return c.Leader(to)
 }
 
-// others are the ids of all running nodes but one.
-func others(c *clustertest.Cluster, but string) []string {
-	return slices.DeleteFunc(c.Running(), func(id string) bool { return id == but })
+// others returns the IDs of all running nodes except the given node.
+func others(c *clustertest.Cluster, except string) []string {
+	return slices.DeleteFunc(c.Running(), func(id string) bool { return id == except })
 }
 
-// isUnavailable says whether err is an Unavailable for that reason, or for any.
+// isUnavailable reports whether err is a *cluster.Unavailable with one of the given reasons. If no
+// reason is given, any reason matches.
 func isUnavailable(err error, reasons ...cluster.Reason) bool {
 	var unavailable *cluster.Unavailable
 	return errors.As(err, &unavailable) && (len(reasons) == 0 || slices.Contains(reasons, unavailable.Reason))
@@ -88,9 +89,9 @@ func isNotLeader(err error) bool {
 	return errors.As(err, &elsewhere)
 }
 
-// answers runs f for 0 to n-1 at the same time, and returns the errors and how
-// long the slowest took.
-func answers(n int, f func(int) error) (errs []error, slowest time.Duration) {
+// runConcurrently calls f(0) to f(n-1) concurrently. It returns their errors and the duration of the
+// slowest call.
+func runConcurrently(n int, f func(int) error) (errs []error, slowest time.Duration) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	errs = make([]error, n)

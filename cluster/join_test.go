@@ -15,8 +15,8 @@ import (
 	"leasehold/transport"
 )
 
-// A node that is removed before it has a log does not come back by asking a leader that has
-// just been elected, and knows no members yet.
+// A node is removed before it has stored any log entry. It must not be able to rejoin through a
+// newly elected leader that has not yet learned the committed members.
 func TestJoin_RemovedBeforeElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first := []string{"n1", "n2", "n3"}
@@ -38,7 +38,7 @@ func TestJoin_RemovedBeforeElection(t *testing.T) {
 		for _, id := range first {
 			c.Crash(id)
 			c.Disk(id).Before = func(w clustertest.Write) error {
-				if w == clustertest.WriteLog { // so a leader takes a while to learn what is committed
+				if w == clustertest.WriteLog { // This delays the new leader's first commit.
 					time.Sleep(200 * time.Millisecond)
 				}
 				return nil
@@ -47,16 +47,16 @@ func TestJoin_RemovedBeforeElection(t *testing.T) {
 		for _, id := range append(first, "n4") {
 			c.Start(id)
 		}
-		if err := failure(t, c.Node("n4")); !asError(err, new(*cluster.RemovedError)) {
-			t.Errorf("it ends with %v", err)
+		if err := awaitFailure(t, c.Node("n4")); !asError(err, new(*cluster.RemovedError)) {
+			t.Errorf("n4 stopped with %v, want a RemovedError", err)
 		}
 		c.Close("n4")
 		untilMembers(c, "n1 voter, n2 voter, n3 voter")
 	})
 }
 
-// A node that was removed while it was away learns it from members that it has never met,
-// also if they have the ids and addresses of those that it knows.
+// A node is removed while it is down, and then all other members are replaced. It still learns of
+// its removal from the new members, even if they reuse the IDs and addresses of the old members.
 func TestJoin_AllOthersReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -75,13 +75,14 @@ func TestJoin_AllOthersReplaced(t *testing.T) {
 			c.Start(id)
 			untilMembers(c, "n1 voter, n3 voter, n4 voter")
 		}
-		if err := endOf(t, c, "n2"); !asError(err, new(*cluster.RemovedError)) {
-			t.Errorf("it ends with %v", err)
+		if err := startAndAwaitFailure(t, c, "n2"); !asError(err, new(*cluster.RemovedError)) {
+			t.Errorf("n2 stopped with %v, want a RemovedError", err)
 		}
 	})
 }
 
-// movable starts nodes of which one listens wherever at says when it starts.
+// movable starts a cluster in which the node id listens on the address that *at holds when that node
+// starts.
 func movable(t *testing.T, size int, id string, at *string) *clustertest.Cluster {
 	var c *clustertest.Cluster
 	c = clustertest.New(t, size, clustertest.Options{Configure: func(cfg *cluster.Config) {
@@ -100,7 +101,7 @@ func addressOf(n *cluster.Node, id string) string {
 	return ""
 }
 
-// A voter that moves to the address of a nonvoter takes its place.
+// If a voter moves to the address of a stopped nonvoter, the nonvoter is removed.
 func TestJoin_MovedToSpare(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
@@ -115,12 +116,12 @@ func TestJoin_MovedToSpare(t *testing.T) {
 			c.Stop("n1")
 			at = clustertest.AddressOf("n4")
 			c.Start("n1")
-			c.Until("n1 is there", func() bool { return addressOf(c.Leader(), "n1") == at && addressOf(c.Leader(), "n4") == "" })
+			c.Until("n1 has the address of n4, and n4 is removed", func() bool { return addressOf(c.Leader(), "n1") == at && addressOf(c.Leader(), "n4") == "" })
 		})
 	}
 }
 
-// renamed is a network on which n1 has another name as well.
+// renamed is a network on which n1 can also be reached as otherName.
 type renamed struct{ transport.Network }
 
 const otherName = "n1.example:8000"
@@ -132,8 +133,8 @@ func (r renamed) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return r.Network.Dial(ctx, address)
 }
 
-// A node is started with another name of its machine, where it is still reached by the old one.
-// It is not taken for a copy of itself.
+// A node restarts with another host name, but its old name still leads to it. It must not mistake
+// the node that responds at its old address for a copy of itself.
 func TestJoin_AnotherNameOfTheSameMachine(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -149,14 +150,15 @@ func TestJoin_AnotherNameOfTheSameMachine(t *testing.T) {
 				c.Stop("n1")
 				at = otherName
 				c.Start("n1")
-				c.Until("the others know", func() bool { return addressOf(c.Leader(), "n1") == at })
+				c.Until("the leader lists the new address of n1", func() bool { return addressOf(c.Leader(), "n1") == at })
 			})
 		})
 	}
 }
 
-// A node that has joined, and ended before it had any of the log, knows where the others are.
-func TestJoin_EndedBeforeTheLog_NeedsNoAddress(t *testing.T) {
+// A node that has joined, but crashed before it stored any log entry, can restart without --join
+// because it has saved the addresses of the members.
+func TestJoin_CrashBeforeFirstEntry_RestartsWithoutJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first := true
 		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) {
@@ -172,12 +174,12 @@ func TestJoin_EndedBeforeTheLog_NeedsNoAddress(t *testing.T) {
 			}
 			return nil
 		}
-		_ = endOf(t, c, "n2")
+		_ = startAndAwaitFailure(t, c, "n2")
 		if id := c.Disk("n2").Identity(); id.JoinedAt == 0 || id.Formed {
-			t.Fatalf("it ended at another moment: %+v", id)
+			t.Fatalf("n2 has the identity %+v, want a crash after the join and before its first entry", id)
 		}
 		c.Disk("n2").Before, first = nil, false
 		n2 := c.Start("n2")
-		c.Until("it takes part", func() bool { return n2.Ready() == nil })
+		c.Until("n2 is ready", func() bool { return n2.Ready() == nil })
 	})
 }

@@ -8,9 +8,9 @@ import (
 	"leasehold/lease"
 )
 
-// A leader that was replaced, and has not noticed, answers nobody with what its successor
-// has granted: that one sees no client, and gives the grant back.
-func TestLeadership_Observe_NotWhatALaterLeaderGrants(t *testing.T) {
+// A deposed leader that has not noticed its replacement must not pass a grant from a later term to
+// its waiting client. Only the leader of that term tracks the grant and its deadline.
+func TestLeadership_Observe_IgnoresGrantsOfALaterTerm(t *testing.T) {
 	for _, later := range []uint64{0, 1} {
 		var table lease.Table
 		l := &leadership{term: 3, keeper: expiry.New(nil, func(lease.Command, func(bool)) {}, nil)}
@@ -23,22 +23,22 @@ func TestLeadership_Observe_NotWhatALaterLeaderGrants(t *testing.T) {
 			return r
 		}
 		held := apply(l.term, lease.Acquire{Name: "l", Holder: "a", RequestID: "p", TTL: time.Hour})
-		ask := lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
-		conn, err := l.keeper.Connect(t.Context(), ask)
+		request := lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
+		conn, err := l.keeper.Connect(t.Context(), request)
 		if err != nil {
 			t.Fatal(err)
 		}
-		apply(l.term, ask)
+		apply(l.term, request)
 		conn.AcquireDone()
 		apply(l.term+later, lease.Release{Name: "l", Holder: "a", Token: held.Lease.Grant.Token})
-		answered := false
+		notified := false
 		select {
 		case <-conn.Done():
-			answered = true
+			notified = true
 		default:
 		}
-		if want := later == 0; answered != want {
-			t.Errorf("granted %d terms later: answered is %v, want %v", later, answered, want)
+		if want := later == 0; notified != want {
+			t.Errorf("for a grant made %d terms later, the waiter was notified: %v, want %v", later, notified, want)
 		}
 	}
 }

@@ -18,7 +18,8 @@ import (
 	"leasehold/lease"
 )
 
-// A member that has just stopped may come back with an older version.
+// Slots need a newer log format (level 2), which every member must support. A member that has just
+// stopped responding may come back with an older version, so the first slot is refused.
 func TestUpgradeGate_MemberThatHasJustFallenSilent_BlocksTheFirstSlot(t *testing.T) {
 	for name, silence := range map[string]func(*clustertest.Cluster, string){
 		"stopped":  (*clustertest.Cluster).Stop,
@@ -84,7 +85,8 @@ func TestStoredLevel_IsRecordedForTheSnapshotOfALeader(t *testing.T) {
 	})
 }
 
-// storedVersion returns the field of node.json by which released versions accept a data directory.
+// storedVersion returns the version in node.json, from which released versions decide whether they
+// can open a data directory.
 func storedVersion(t *testing.T, dir *cluster.Folder) int {
 	t.Helper()
 	var stored struct{ Version int }
@@ -95,7 +97,8 @@ func storedVersion(t *testing.T, dir *cluster.Folder) int {
 	return stored.Version
 }
 
-// The first version with slots did not record their level.
+// The first version with slots did not record in node.json that its data needs level 2 of the log
+// format. A node adds that level when it starts on such a directory.
 func TestStoredLevel_IsAddedToTheDirectoryOfAnEarlierVersion(t *testing.T) {
 	for name, tc := range map[string]struct{ bolt, inSnapshot bool }{
 		"slots in segments":                 {},
@@ -116,7 +119,7 @@ func TestStoredLevel_IsAddedToTheDirectoryOfAnEarlierVersion(t *testing.T) {
 				c.Stop("n1")
 				editIdentity(t, dir, func(id *cluster.Identity) { id.Level = 0 })
 				if version := storedVersion(t, dir); version > 2 {
-					t.Fatalf("without a level, node.json has version %d", version)
+					t.Fatalf("without a level, node.json has version %d, want at most 2", version)
 				}
 
 				for range 2 {
@@ -176,7 +179,7 @@ func TestStart_UnreadableNewestSnapshot_DoesNotFallBack(t *testing.T) {
 		}
 		kept, err := stores.Snapshots.List()
 		if err != nil || len(kept) == 0 {
-			t.Fatalf("the directory has the snapshots %v, %v", kept, err)
+			t.Fatalf("listing the snapshots returned %v, %v; want at least one", kept, err)
 		}
 		old := kept[0]
 		_, addresses := raft.NewInmemTransport("")

@@ -28,15 +28,16 @@ func grownFromOne(t *testing.T, opts clustertest.Options) *clustertest.Cluster {
 	return c
 }
 
-// A lone initial member that has lost its disk hears the probes of its cluster, and waits. It
-// remembers them after it was removed, when no more come.
-func TestLoneFounder_Wiped_WaitsAndJoins(t *testing.T) {
+// The sole initial member has lost its disk. It receives probes from its old cluster, so it waits
+// instead of forming a new cluster. It remembers those probes after its removal, when no more probes
+// arrive, and joins the old cluster.
+func TestSoleInitialMember_Wiped_WaitsAndJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grownFromOne(t, clustertest.Options{})
 		n1 := c.Start("n1")
 		time.Sleep(5 * time.Second)
 		if !isWiped(n1) {
-			t.Fatalf("n1 does not wait: %+v", n1.Status())
+			t.Fatalf("n1 has the status %+v, want it to wait because its disk was lost", n1.Status())
 		}
 		c.Close("n1")
 		mustRemove(t, c.Leader(), "n1")
@@ -46,8 +47,10 @@ func TestLoneFounder_Wiped_WaitsAndJoins(t *testing.T) {
 	})
 }
 
-// A claim that arrives while the node is joining does not stop it once it is a member.
-func TestLoneFounder_ClaimedWhileJoining_Stays(t *testing.T) {
+// A claim is a probe from a cluster that expects one of its own members at this address (see
+// life.go). A claim that arrives while the node is joining that cluster must not stop the node
+// afterwards.
+func TestSoleInitialMember_ClaimedWhileJoining_KeepsRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grownFromOne(t, clustertest.Options{})
 		c.Disk("n1").Before = func(w clustertest.Write) error {
@@ -66,16 +69,17 @@ func TestLoneFounder_ClaimedWhileJoining_Stays(t *testing.T) {
 	})
 }
 
-// If the probes come only after it has formed a second cluster, it stops, and does not start again.
-func TestLoneFounder_ClaimedLater_Stops(t *testing.T) {
+// If the probes of the old cluster arrive only after the wiped node has formed a second cluster, the
+// node stops and refuses to restart.
+func TestSoleInitialMember_ClaimedLater_Stops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grownFromOne(t, clustertest.Options{})
 		c.Isolate("n1")
 		c.Start("n1")
 		n1 := c.Leader("n1")
 		c.Heal()
-		if err := failure(t, n1); !strings.Contains(err.Error(), "has formed a second cluster") {
-			t.Errorf("n1 stops with %v", err)
+		if err := awaitFailure(t, n1); !strings.Contains(err.Error(), "has formed a second cluster") {
+			t.Errorf("n1 stopped with %v, want an error about a second cluster", err)
 		}
 		if _, err := n1.Acquire(ctx, acquire("a", "h", "1", time.Hour)); err == nil {
 			t.Error("n1 still grants leases")
@@ -84,7 +88,7 @@ func TestLoneFounder_ClaimedLater_Stops(t *testing.T) {
 		c.Isolate("n1")
 		expectConflict(t, c, "n1", "--join")
 
-		// After the conflict is cleared, the node still checks the claimant's cluster.
+		// After the conflict is cleared, the node checks again whether the old cluster is running.
 		c.Heal()
 		clearConflict(t, c.Disk("n1"))
 		expectConflict(t, c, "n1", "has formed a second cluster")
@@ -93,8 +97,9 @@ func TestLoneFounder_ClaimedLater_Stops(t *testing.T) {
 	})
 }
 
-// With --join beside --cluster, it forms nothing while those addresses are silent.
-func TestLoneFounder_SilentJoinAddresses_Waits(t *testing.T) {
+// If a sole initial member also has --join, it forms no cluster while the --join addresses do not
+// respond.
+func TestSoleInitialMember_SilentJoinAddresses_Waits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grownFromOne(t, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			if cfg.ID == "n1" {
@@ -105,7 +110,7 @@ func TestLoneFounder_SilentJoinAddresses_Waits(t *testing.T) {
 		n1 := c.Start("n1")
 		time.Sleep(10 * time.Second)
 		if s := n1.Status(); s.Role != cluster.Starting || !strings.Contains(s.Waiting, "waiting for a response from n2:8000, n3:8000") {
-			t.Errorf("n1 does not wait: %+v", s)
+			t.Errorf("n1 has the status %+v, want it to wait for n2 and n3", s)
 		}
 		c.Close("n1")
 	})
@@ -121,8 +126,9 @@ func restoreAs(t *testing.T, id string, backup func() *lease.Table) *cluster.Fol
 	return &cluster.Folder{Path: path, Logger: hclog.NewNullLogger()}
 }
 
-// One backup is restored on every node, and they start with their old flags. Only the first starts,
-// in a new life of the same cluster.
+// Each restore begins a new life of the cluster, which has the same cluster ID but its own log (see
+// life.go). If one backup is restored on every node and the nodes start with their old flags, only
+// the first node starts.
 func TestRestore_OnEveryNode_StartsOneLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		restored := make(map[string]*cluster.Folder)
@@ -139,16 +145,17 @@ func TestRestore_OnEveryNode_StartsOneLife(t *testing.T) {
 		c.Start("n1")
 		for _, id := range []string{"n2", "n3"} {
 			if _, err := c.TryStart(id); err == nil || !strings.Contains(err.Error(), "n1 at n1:8000 belongs to another life") {
-				t.Errorf("start %s: %v", id, err)
+				t.Errorf("starting %s returned %v, want a conflict with the life of n1", id, err)
 			}
 		}
 		if after := c.Leader().Status(); after.ClusterID != before.ClusterID || after.LifeID == before.LifeID || after.LifeID == "" || before.LifeID == "" {
-			t.Errorf("before the restore: %+v; after: %+v", before, after)
+			t.Errorf("the status was %+v before the restore and is %+v after it; want the same cluster ID and a new life ID", before, after)
 		}
 	})
 }
 
-// A restored node that knows no addresses hears the probes of the old life, and does not start.
+// A restored node knows no other addresses, but receives probes from the cluster as it was before
+// the restore. It refuses to start until the operator clears the conflict.
 func TestRestore_ProbedByTheOldLife_DoesNotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var restored *cluster.Folder
@@ -179,7 +186,7 @@ func TestRestore_ProbedByTheOldLife_DoesNotStart(t *testing.T) {
 // expectConflict starts a node, and checks that it stops with a conflict whose message contains want.
 func expectConflict(t *testing.T, c *clustertest.Cluster, id, want string) {
 	t.Helper()
-	err := endOf(t, c, id)
+	err := startAndAwaitFailure(t, c, id)
 	if !asError(err, new(*cluster.ConflictError)) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "clear-conflict") {
 		t.Errorf("%s stops with %v, want a conflict with %q", id, err, want)
 	}
@@ -190,7 +197,7 @@ func clearConflict(t *testing.T, d cluster.Disk) {
 	editIdentity(t, d, func(id *cluster.Identity) { id.Conflict = "" })
 }
 
-// restoredOnN1 returns a cluster of three that has crashed, and whose node n1 runs a restored life.
+// restoredOnN1 crashes a cluster of three nodes, and then starts n1 alone from a backup.
 func restoredOnN1(t *testing.T) *clustertest.Cluster {
 	var restored *cluster.Folder
 	c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
@@ -209,7 +216,8 @@ func restoredOnN1(t *testing.T) *clustertest.Cluster {
 	return c
 }
 
-// Nodes of the old life have found the restored node. They stay down while that node restarts.
+// Nodes with data from before the restore find the restored node and stop. They also refuse to start
+// while the restored node is down.
 func TestRestore_OldNodesReturn_StayDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := restoredOnN1(t)
@@ -225,15 +233,16 @@ func TestRestore_OldNodesReturn_StayDown(t *testing.T) {
 	})
 }
 
-// A node of the old life starts while the restored node is down. It cannot serve alone, so it gives way.
-func TestRestore_OldMinorityStartsFirst_GivesWay(t *testing.T) {
+// A node with data from before the restore starts while the restored node is down. It has no quorum,
+// so it stops when the restored node returns.
+func TestRestore_OldMinorityStartsFirst_Stops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := restoredOnN1(t)
 		c.Stop("n1")
 		n2 := c.Start("n2")
 		time.Sleep(5 * time.Second)
 		c.Start("n1")
-		if err := failure(t, n2); !asError(err, new(*cluster.ConflictError)) {
+		if err := awaitFailure(t, n2); !asError(err, new(*cluster.ConflictError)) {
 			t.Errorf("n2 stops with %v, want a conflict", err)
 		}
 		c.Close("n2")
@@ -243,7 +252,8 @@ func TestRestore_OldMinorityStartsFirst_GivesWay(t *testing.T) {
 	})
 }
 
-// The restore was abandoned, and the restored node boots while the old life elects a leader, or later.
+// The operator abandons a restore and starts a majority of the old nodes. The restored node refuses
+// to start, both during their election and after it.
 func TestRestore_OldLifeHasAQuorum_RestoredNodeStaysDown(t *testing.T) {
 	for _, after := range []time.Duration{300 * time.Millisecond, 5 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
@@ -261,7 +271,8 @@ func TestRestore_OldLifeHasAQuorum_RestoredNodeStaysDown(t *testing.T) {
 	}
 }
 
-// The old life does not know the address of the restored node, so its nodes would never give way.
+// The old nodes do not know the address of the restored node, so they would never find it and stop.
+// The restored node must therefore refuse to start while one of them is running.
 func TestRestore_OldMinorityCannotFindIt_RestoredNodeStaysDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -293,8 +304,8 @@ func TestRestore_OldMinorityCannotFindIt_RestoredNodeStaysDown(t *testing.T) {
 	})
 }
 
-// A node has found another cluster at the addresses of its --cluster list, even one without a quorum.
-// It stays down while those nodes are silent.
+// A node refuses to start if it finds another cluster at the addresses of its --cluster list, even a
+// cluster without a quorum. It still refuses when those nodes no longer respond.
 func TestStart_OtherClusterInTheList_StaysDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -310,8 +321,8 @@ func TestStart_OtherClusterInTheList_StaysDown(t *testing.T) {
 	})
 }
 
-// Earlier versions saved only the claimants, and kept them after the operator had stopped their
-// cluster. Such a directory still starts.
+// Earlier versions saved the addresses of a conflicting cluster's nodes (the claimants), and kept
+// them after the operator had stopped that cluster. A node still starts on such a directory.
 func TestStart_ClaimantsOfAnEarlierVersion_AreNotAConflict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})

@@ -10,11 +10,12 @@ import (
 	"leasehold/lease"
 )
 
-// The state of a deposed leader is outdated, so it would take the retry for a new lease.
+// The state of a deposed leader is outdated, so it would mistake the retry of a granted acquire for
+// a new lease that exceeds the quota. It must report the lack of a quorum instead of the limit.
 func TestLimits_DeposedLeaderRefusesNoRetryOfAGrantedAcquire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-			stubborn("n1").Configure(cfg)
+			withLongTimeouts("n1").Configure(cfg)
 			cfg.MaxStateBytes = 5000 // one large lease
 		}})
 		old := transfer(t, c, "n1")
@@ -26,7 +27,7 @@ func TestLimits_DeposedLeaderRefusesNoRetryOfAGrantedAcquire(t *testing.T) {
 		mustAcquire(t, leader, request)
 
 		if _, err := old.Acquire(ctx, request); !isUnavailable(err, cluster.NoQuorum) {
-			t.Errorf("alone: got %v, want no quorum", err)
+			t.Errorf("the retry returned %v, want no quorum", err)
 		}
 		answers, err := old.Batch(ctx, []lease.Command{request, request})
 		if err != nil {
@@ -34,7 +35,7 @@ func TestLimits_DeposedLeaderRefusesNoRetryOfAGrantedAcquire(t *testing.T) {
 		}
 		for _, a := range answers {
 			if !isUnavailable(a.Err, cluster.NoQuorum) {
-				t.Errorf("in a batch: got %v, want no quorum", a.Err)
+				t.Errorf("the retry in a batch returned %v, want no quorum", a.Err)
 			}
 		}
 		c.Heal()

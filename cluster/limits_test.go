@@ -55,7 +55,7 @@ func TestLimits_ConcurrentRequestsFillALimitExactly(t *testing.T) {
 			},
 		},
 		{
-			"waiters", "too_many_waiters", func(cfg *cluster.Config) { cfg.MaxWaiters = room - 1 }, // and the holder
+			"waiters", "too_many_waiters", func(cfg *cluster.Config) { cfg.MaxWaiters = room - 1 }, // The first request becomes the holder, not a waiter.
 			func(n *cluster.Node, holder string) (cluster.Outcome, error) {
 				return n.Acquire(ctx, waitFor("a", holder, time.Second, time.Minute))
 			},
@@ -103,8 +103,8 @@ func TestLimits_ConcurrentRequestsFillALimitExactly(t *testing.T) {
 	}
 }
 
-// Each call of a batch is judged by the state that the calls before it leave.
-func TestLimits_BatchIsJudgedCallByCall(t *testing.T) {
+// Each command of a batch is checked against the state that the preceding commands produce.
+func TestLimits_BatchIsCheckedCommandByCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			cfg.MaxLeases, cfg.MaxStateBytes = 3, 10_000 // three leases, of which two have large values
@@ -157,7 +157,7 @@ func TestLimits_AboveTheQuotaOnlyGrowthIsRefused(t *testing.T) {
 		c.Start(n.ID())
 		n = c.Leader()
 		if g := n.Gauges(); g.MaxStateBytes != 1 || g.StateBytes < 2*lease.MaxValueLen {
-			t.Fatalf("after the restart the state has %d bytes and a quota of %d", g.StateBytes, g.MaxStateBytes)
+			t.Fatalf("after the restart the state has %d bytes and a quota of %d, want two large leases and a quota of 1", g.StateBytes, g.MaxStateBytes)
 		}
 
 		code := func(_ cluster.Outcome, err error) string { return limitCode(err) }

@@ -12,28 +12,28 @@ import (
 	"leasehold/lease"
 )
 
-// After a lock delay grant has expired nobody is granted until the delay is over,
-// whoever waits and whoever leads; then the first waiter is.
+// After a grant with a lock delay has expired, nobody gets the lease until the delay has passed,
+// even across a failover or a restart. Then the first waiter gets the lease.
 func TestCluster_LockDelay(t *testing.T) {
 	const delay = 3 * time.Second
-	ask := acquire("l", "a", "r", time.Second)
-	ask.LockDelay = delay
+	request := acquire("l", "a", "r", time.Second)
+	request.LockDelay = delay
 	for _, meanwhile := range []string{"", "failover", "restart"} {
 		t.Run("meanwhile "+meanwhile, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := clustertest.New(t, 3, clustertest.Options{})
 				n := c.Leader()
-				mustAcquire(t, n, ask)
+				mustAcquire(t, n, request)
 				b := wait(n, waitFor("l", "b", time.Hour, time.Minute))
 				time.Sleep(time.Second + 50*time.Millisecond)
-				closed := time.Now()
+				delayBegan := time.Now()
 				_, err := n.Acquire(ctx, acquire("l", "d", "r", time.Second))
 				var refusal *cluster.Refusal
 				if !errors.As(err, &refusal) || !errors.Is(err, lease.ErrCooling) {
-					t.Fatalf("while it cools: got %v", err)
+					t.Fatalf("an acquire during the lock delay returned %v, want ErrCooling", err)
 				}
 				if after := refusal.RetryAfter; after < 2800*time.Millisecond || after > delay {
-					t.Errorf("to be asked again after %v", after)
+					t.Errorf("RetryAfter is %v, want the rest of the lock delay of %v", after, delay)
 				}
 				switch meanwhile {
 				case "failover":
@@ -55,26 +55,26 @@ func TestCluster_LockDelay(t *testing.T) {
 				}
 				b.waits(t)
 				if q := queueOf(n, "l"); !slices.Equal(q, []string{"b"}) {
-					t.Fatalf("the queue is %v", q)
+					t.Fatalf("the queue is %v, want [b]", q)
 				}
 				<-b.done
 				b.granted(t)
-				if after := time.Since(closed); after < delay-100*time.Millisecond || after > 2*delay+3*time.Second {
-					t.Errorf("granted %v after it closed", after)
+				if after := time.Since(delayBegan); after < delay-100*time.Millisecond || after > 2*delay+3*time.Second {
+					t.Errorf("the waiter got the lease %v after the lock delay began, want between one and about two delays of %v", after, delay)
 				}
 			})
 		})
 	}
 }
 
-// A release opens the lease at once, whatever the lock delay.
+// The lock delay does not apply after a release: the lease can be acquired immediately.
 func TestNode_LockDelay_NotAfterRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
 		n := c.Leader()
-		ask := acquire("l", "a", "r", time.Second)
-		ask.LockDelay = time.Minute
-		mustRelease(t, n, "l", mustAcquire(t, n, ask))
+		request := acquire("l", "a", "r", time.Second)
+		request.LockDelay = time.Minute
+		mustRelease(t, n, "l", mustAcquire(t, n, request))
 		mustAcquire(t, n, acquire("l", "b", "r", time.Second))
 	})
 }

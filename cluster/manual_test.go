@@ -12,8 +12,8 @@ import (
 	"leasehold/faults"
 )
 
-// byHand drives five nodes in manual mode. It pauses after every step, as a student does.
-type byHand struct {
+// manualCluster drives five nodes in manual mode. It pauses after every step, as a student does.
+type manualCluster struct {
 	*clustertest.Cluster
 	t     *testing.T
 	pause time.Duration
@@ -22,7 +22,7 @@ type byHand struct {
 const allFive = "n1 n2 n3 n4 n5"
 
 // inManualMode runs a test twice: with short pauses, and with pauses that exceed every timeout of a node.
-func inManualMode(t *testing.T, test func(*testing.T, byHand)) {
+func inManualMode(t *testing.T, test func(*testing.T, manualCluster)) {
 	for _, pause := range []time.Duration{500 * time.Millisecond, 20 * time.Second} {
 		t.Run(fmt.Sprint("pauses of ", pause), func(t *testing.T) {
 			if pause > time.Second && testing.Short() {
@@ -30,7 +30,7 @@ func inManualMode(t *testing.T, test func(*testing.T, byHand)) {
 			}
 			synctest.Test(t, func(t *testing.T) {
 				configure := func(cfg *cluster.Config) { cfg.Manual, cfg.Trace = true, true }
-				c := byHand{clustertest.New(t, 5, clustertest.Options{Lab: true, Configure: configure}), t, pause}
+				c := manualCluster{clustertest.New(t, 5, clustertest.Options{Lab: true, Configure: configure}), t, pause}
 				c.expect(role, allFive, "follower 1")
 				test(t, c)
 			})
@@ -38,13 +38,15 @@ func inManualMode(t *testing.T, test func(*testing.T, byHand)) {
 	}
 }
 
-// The facts about a node that a test can expect.
+// role returns a node's role and term. Like commitIndex, tokenOfDB and terms, it can be passed to
+// expect.
 func role(n *cluster.Node) string { s := n.Status(); return fmt.Sprint(s.Role, " ", s.Term) }
 
 func commitIndex(n *cluster.Node) string { return fmt.Sprint(n.Status().CommitIndex) }
 
 func tokenOfDB(n *cluster.Node) string { return fmt.Sprint(token(n, "db")) }
 
+// terms returns the term of each entry in a node's log.
 func terms(n *cluster.Node) string {
 	page, err := n.Log(1, 100)
 	if err != nil {
@@ -57,65 +59,67 @@ func terms(n *cluster.Node) string {
 	return strings.Join(terms, " ")
 }
 
-// expect waits until a fact has the wanted value on some nodes.
-func (c byHand) expect(fact func(*cluster.Node) string, nodes, want string) {
+// expect waits until fact returns want for each node in a space-separated list.
+func (c manualCluster) expect(fact func(*cluster.Node) string, nodes, want string) {
 	c.t.Helper()
 	for id := range strings.FieldsSeq(nodes) {
 		c.Until(fmt.Sprintf("%s has %q", id, want), func() bool { return fact(c.Node(id)) == want })
 	}
 }
 
-func (c byHand) think() { time.Sleep(c.pause) }
+func (c manualCluster) sleep() { time.Sleep(c.pause) }
 
-func (c byHand) timeout(id string) {
+func (c manualCluster) timeout(id string) {
 	c.t.Helper()
 	if _, err := c.Node(id).Manual().Timeout(ctx); err != nil {
 		c.t.Fatal(err)
 	}
-	c.think()
+	c.sleep()
 }
 
-func (c byHand) inject(id string, f faults.Fault) {
+func (c manualCluster) inject(id string, f faults.Fault) {
 	c.t.Helper()
 	f.DurationMillis = faults.DurationLimit.Milliseconds()
-	begin(c.t, c.Cluster, id, f)
+	injectFault(c.t, c.Cluster, id, f)
 }
 
-func (c byHand) limit(id string, index int64, peers ...string) {
+// limit keeps a node from sending entries above an index to the given peers, or to all peers if none
+// are given.
+func (c manualCluster) limit(id string, index int64, peers ...string) {
 	c.inject(id, faults.Fault{Kind: faults.EntryLimit, Index: index, Peers: peers})
 }
 
 // partition cuts the links between two sides.
-func (c byHand) partition(left, right string) {
+func (c manualCluster) partition(left, right string) {
 	for _, sides := range [][2]string{{left, right}, {right, left}} {
 		for id := range strings.FieldsSeq(sides[0]) {
 			c.inject(id, faults.Fault{Kind: faults.Cut, Peers: strings.Fields(sides[1])})
 		}
 	}
-	c.think()
+	c.sleep()
 }
 
-func (c byHand) heal() {
+func (c manualCluster) heal() {
 	for _, id := range c.Running() {
 		c.Lab(id).HealAll()
 	}
-	c.think()
+	c.sleep()
 }
 
-func (c byHand) restart(id string) {
+func (c manualCluster) restart(id string) {
 	c.Start(id)
 	c.Until(id+" has started", func() bool { return c.Node(id).Status().Role == cluster.Follower })
-	c.think()
+	c.sleep()
 }
 
 // electN1 makes n1 the leader of term 2. Its log has the configuration, a no-op and a lead entry.
-func (c byHand) electN1() {
+func (c manualCluster) electN1() {
 	c.timeout("n1")
 	c.expect(commitIndex, allFive, "3")
 }
 
-// strand sends n1 an acquire that it cannot commit.
-func (c byHand) strand(name string) {
+// acquireUncommitted sends n1 an acquire that n1 appends to its log but cannot commit.
+func (c manualCluster) acquireUncommitted(name string) {
 	c.t.Helper()
 	if _, err := c.Node("n1").Acquire(ctx, acquire(name, "alice", name, time.Hour)); !isUnknown(err) {
 		c.t.Fatalf("the acquire returned %v, want an unknown outcome", err)
@@ -123,7 +127,7 @@ func (c byHand) strand(name string) {
 }
 
 func TestManual_SplitVote(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.partition("n1 n2", "n3 n4 n5")
 		c.partition("n5", "n3 n4")
 		for _, id := range []string{"n1", "n3", "n5"} {
@@ -138,7 +142,7 @@ func TestManual_SplitVote(t *testing.T) {
 }
 
 func TestManual_ACandidateFollowsTheWinnerOfItsTerm(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.partition("n5", "n1 n2 n3 n4")
 		c.timeout("n5")
 		c.timeout("n1")
@@ -149,7 +153,7 @@ func TestManual_ACandidateFollowsTheWinnerOfItsTerm(t *testing.T) {
 }
 
 func TestManual_AStaleCandidateDeposesTheLeaderButCannotWin(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.electN1()
 		c.partition("n5", "n1 n2 n3 n4")
 		mustAcquire(t, c.Node("n1"), acquire("db", "alice", "1", time.Hour))
@@ -163,14 +167,15 @@ func TestManual_AStaleCandidateDeposesTheLeaderButCannotWin(t *testing.T) {
 	})
 }
 
+// The nodes get diverging logs, as in Figure 7 of the Raft paper, and the leader repairs them.
 func TestManual_Figure7(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.electN1()
 		c.limit("n1", 3, "n5")
 		mustAcquire(t, c.Node("n1"), acquire("a", "alice", "a", time.Hour))
 		mustAcquire(t, c.Node("n1"), acquire("b", "alice", "b", time.Hour))
 		c.limit("n1", 5, "n2", "n3", "n4")
-		c.strand("c")
+		c.acquireUncommitted("c")
 		c.limit("n2", 3)
 		c.timeout("n2")
 		c.limit("n3", 3)
@@ -188,11 +193,12 @@ func TestManual_Figure7(t *testing.T) {
 	})
 }
 
-// figure8 plays steps (a) to (c) of figure 8. Entry 4, alice's acquire, is then on three nodes.
-func (c byHand) figure8() {
+// figure8 plays steps (a) to (c) of Figure 8 of the Raft paper. Entry 4, alice's acquire, is then on
+// three nodes but not committed.
+func (c manualCluster) figure8() {
 	c.electN1()
 	c.limit("n1", 3, "n3", "n4", "n5")
-	c.strand("db")
+	c.acquireUncommitted("db")
 	c.Crash("n1")
 	c.limit("n5", 3)
 	c.timeout("n5")
@@ -209,7 +215,7 @@ func (c byHand) figure8() {
 }
 
 func TestManual_Figure8_AnEntryOnAMajorityIsOverwritten(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.figure8()
 		c.Crash("n1")
 		c.restart("n5")
@@ -223,7 +229,7 @@ func TestManual_Figure8_AnEntryOnAMajorityIsOverwritten(t *testing.T) {
 }
 
 func TestManual_Figure8_AnEntryOfTheCurrentTermCommitsTheOldEntry(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.figure8()
 		c.limit("n1", 5, "n2", "n3")
 		c.expect(commitIndex, "n1 n2 n3", "5")
@@ -240,7 +246,7 @@ func TestManual_Figure8_AnEntryOfTheCurrentTermCommitsTheOldEntry(t *testing.T) 
 }
 
 func TestManual_ALimitHoldsBackASnapshot(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.electN1()
 		c.limit("n1", 3, "n5")
 		mustAcquire(t, c.Node("n1"), acquire("db", "alice", "1", time.Hour))
@@ -248,7 +254,7 @@ func TestManual_ALimitHoldsBackASnapshot(t *testing.T) {
 		if index, err := c.Node("n1").Manual().Compact(ctx); index != 4 || err != nil {
 			t.Fatalf("Compact returned %d and %v, want index 4", index, err)
 		}
-		c.think()
+		c.sleep()
 		c.expect(tokenOfDB, "n5", "0")
 		c.heal()
 		c.expect(tokenOfDB, "n5", "4")
@@ -259,14 +265,14 @@ func TestManual_ALimitHoldsBackASnapshot(t *testing.T) {
 }
 
 func TestManual_ALeaderThatHoldsBackASnapshotStillSendsHeartbeats(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.electN1()
 		c.limit("n1", 3, "n5")
 		mustAcquire(t, c.Node("n1"), acquire("db", "alice", "1", time.Hour))
 		if _, err := c.Node("n1").Manual().Compact(ctx); err != nil {
 			t.Fatal(err)
 		}
-		c.think()
+		c.sleep()
 		c.Crash("n5")
 		c.restart("n5")
 		c.expect(func(n *cluster.Node) string { return n.Status().Leader.ID }, "n5", "n1")
@@ -275,7 +281,7 @@ func TestManual_ALeaderThatHoldsBackASnapshotStillSendsHeartbeats(t *testing.T) 
 }
 
 func TestManual_AVoteCountsHoweverSlowItIs(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		for _, id := range []string{"n2", "n3", "n4", "n5"} {
 			c.inject(id, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 2000})
 		}
@@ -285,7 +291,7 @@ func TestManual_AVoteCountsHoweverSlowItIs(t *testing.T) {
 }
 
 func TestManual_AReplacedLeaderKeepsItsRoleButServesNothing(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.electN1()
 		c.partition("n1", "n2 n3 n4 n5")
 		c.timeout("n2")
@@ -303,12 +309,12 @@ func TestManual_AReplacedLeaderKeepsItsRoleButServesNothing(t *testing.T) {
 }
 
 func TestManual_StoppingALeaderDoesNotReleaseHeldEntries(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.electN1()
 		c.limit("n1", 3)
-		c.strand("db")
+		c.acquireUncommitted("db")
 		c.Stop("n1")
-		c.think()
+		c.sleep()
 		c.expect(terms, "n2 n3 n4 n5", "1 2 2")
 		c.expect(role, "n2 n3 n4 n5", "follower 2")
 		c.timeout("n2")
@@ -316,12 +322,12 @@ func TestManual_StoppingALeaderDoesNotReleaseHeldEntries(t *testing.T) {
 }
 
 func TestManual_DivergenceStopsANode(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c byHand) {
+	inManualMode(t, func(t *testing.T, c manualCluster) {
 		c.electN1()
 		mustAcquire(t, c.Node("n1"), acquire("db", "alice", "1", time.Hour))
 		c.expect(tokenOfDB, allFive, "4")
 		corrupt(c.Node("n3"))
-		if err := failure(t, c.Node("n3")); !asError(err, new(*cluster.DivergedError)) {
+		if err := awaitFailure(t, c.Node("n3")); !asError(err, new(*cluster.DivergedError)) {
 			t.Errorf("n3 has stopped with %v, want a divergence", err)
 		}
 		c.Close("n3")

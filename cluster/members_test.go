@@ -13,7 +13,7 @@ import (
 	"leasehold/cluster/clustertest"
 )
 
-// suffrages are the members by the log of a node: "n1 voter, n2 nonvoter".
+// suffrages returns the members that a node knows, in the form "n1 voter, n2 nonvoter".
 func suffrages(n *cluster.Node) string {
 	var all []string
 	for _, m := range n.Members().Members {
@@ -36,26 +36,27 @@ func mustRemove(t *testing.T, n *cluster.Node, id string) {
 	}
 }
 
-// endOf starts a node that is going to stop by itself, and returns why. It may do so before it
-// has started.
-func endOf(t *testing.T, c *clustertest.Cluster, id string) error {
+// startAndAwaitFailure starts a node that is expected to fail, and returns its error. The node may
+// fail during its start or afterwards.
+func startAndAwaitFailure(t *testing.T, c *clustertest.Cluster, id string) error {
 	t.Helper()
 	n, err := c.TryStart(id)
 	if err != nil {
 		return err
 	}
 	defer c.Close(id)
-	return failure(t, n)
+	return awaitFailure(t, n)
 }
 
-// A fourth node joins and stays a spare, until a voter is removed.
+// A fourth node joins and remains a nonvoter (a spare) until a voter is removed. The removed node
+// can rejoin only with an empty disk.
 func TestMembers_JoinAndReplace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		g := mustAcquire(t, c.Leader(), acquire("a", "h", "1", time.Hour))
 		c.Add("n4")
 		late := c.Start("n4")
-		c.Until("it has caught up", func() bool { return token(late, "a") == g.Token })
+		c.Until("n4 has caught up", func() bool { return token(late, "a") == g.Token })
 		time.Sleep(10 * time.Second)
 		untilMembers(c, "n1 voter, n2 voter, n3 voter, n4 nonvoter")
 
@@ -66,24 +67,25 @@ func TestMembers_JoinAndReplace(t *testing.T) {
 		begun := time.Now()
 		c.Until("three nodes vote", func() bool { return strings.Count(suffrages(c.Leader()), " voter") == 3 })
 		if took := time.Since(begun); took > 5*time.Second {
-			t.Errorf("the spare took %v to become a voter", took)
+			t.Errorf("the spare took %v to become a voter, want at most 5s", took)
 		}
 		mustRenew(t, c.Leader(), "a", g)
 
-		err := endOf(t, c, dead)
+		err := startAndAwaitFailure(t, c, dead)
 		if removed := (*cluster.RemovedError)(nil); !errors.As(err, &removed) {
-			t.Errorf("%s came back and ended with %v, want that it was removed", dead, err)
+			t.Errorf("the removed node %s restarted and stopped with %v, want a RemovedError", dead, err)
 		}
 		if _, err := c.TryStart(dead); err == nil || !strings.Contains(err.Error(), "empty data directory") {
-			t.Errorf("started again: %v", err)
+			t.Errorf("a second restart returned %v, want the advice to use an empty data directory", err)
 		}
 		c.Wipe(dead)
 		c.Start(dead)
-		c.Until("it is a member again", func() bool { return strings.Contains(suffrages(c.Leader()), dead+" nonvoter") })
+		c.Until("the wiped node is a member again", func() bool { return strings.Contains(suffrages(c.Leader()), dead+" nonvoter") })
 	})
 }
 
-// A node that was removed while it was away learns it soon, and disturbs nobody.
+// A node that was removed during a partition learns of its removal soon after the partition heals,
+// and causes no election.
 func TestMembers_RemovedWhileAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -95,48 +97,50 @@ func TestMembers_RemovedWhileAway(t *testing.T) {
 		term := c.Leader(others(c, away)...).Status().Term
 		c.Heal()
 		begun := time.Now()
-		err := failure(t, c.Node(away))
+		err := awaitFailure(t, c.Node(away))
 		if removed := (*cluster.RemovedError)(nil); !errors.As(err, &removed) || time.Since(begun) > 5*time.Second {
-			t.Errorf("after %v: %v", time.Since(begun), err)
+			t.Errorf("after %v the removed node stopped with %v, want a RemovedError within 5s", time.Since(begun), err)
 		}
-		c.Add("n4") // another change of the members, of which it hears until it is closed
+		c.Add("n4") // A later membership change must not alter the saved index of the removal.
 		c.Start("n4")
 		time.Sleep(5 * time.Second)
 		if now := c.Leader(others(c, away)...).Status().Term; now != term {
 			t.Errorf("the term has risen from %d to %d", term, now)
 		}
 		if saved := c.Disk(away).Identity().RemovedAt; !strings.Contains(err.Error(), fmt.Sprintf("removed at index %d;", saved)) {
-			t.Errorf("it has saved that it was removed at index %d, and says: %v", saved, err)
+			t.Errorf("the node has saved its removal at index %d, but its error is: %v", saved, err)
 		}
 		c.Close(away)
 	})
 }
 
-// A removal after which too few would answer is refused, and the cluster goes on.
+// A removal is refused if it would leave fewer than a majority of the voters reachable. The cluster
+// continues to serve.
 func TestMembers_UnsafeRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		leader := c.Leader()
 		rest := others(c, leader.ID())
-		c.Crash(rest[0]) // only now: the leader has not missed it yet
+		c.Crash(rest[0]) // The leader has not noticed this crash when the removal arrives.
 		_, err := leader.Remove(ctx, rest[1])
 		unsafe := (*cluster.Unsafe)(nil)
 		want := fmt.Sprintf("after this change, 1 of 2 voters would respond (%s), but a majority is 2: the cluster would stop, and the change could not be undone. Down or behind: %s", leader.ID(), rest[0])
 		if !errors.As(err, &unsafe) || err.Error() != want {
-			t.Errorf("%v, want %s", err, want)
+			t.Errorf("the removal returned %v, want %s", err, want)
 		}
 		if _, err := leader.Remove(ctx, "n9"); !asError(err, new(*cluster.NoMember)) {
-			t.Errorf("of a node that is none: %v", err)
+			t.Errorf("removing an unknown node returned %v, want a NoMember error", err)
 		}
 		mustAcquire(t, leader, acquire("a", "h", "1", time.Minute))
 		mustRemove(t, leader, rest[0])
 		c.Add("n4")
 		c.Start("n4")
-		c.Until("two vote, and one is ready to", func() bool { return strings.Contains(suffrages(leader), "n4 voter") })
+		c.Until("n4 is a voter", func() bool { return strings.Contains(suffrages(leader), "n4 voter") })
 	})
 }
 
-// A leader that is to be removed hands over first, and says to whom.
+// A leader that is asked to remove itself transfers its leadership, and redirects the client to the
+// new leader.
 func TestMembers_RemoveLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -144,23 +148,24 @@ func TestMembers_RemoveLeader(t *testing.T) {
 		_, err := old.Remove(ctx, old.ID())
 		next := (*cluster.NotLeader)(nil)
 		if !errors.As(err, &next) {
-			t.Fatalf("%v, want the next leader", err)
+			t.Fatalf("the removal of the leader returned %v, want a redirect to the next leader", err)
 		}
 		mustRemove(t, c.Leader(others(c, old.ID())...), old.ID())
-		if err := failure(t, old); !asError(err, new(*cluster.RemovedError)) {
-			t.Errorf("it ends with %v", err)
+		if err := awaitFailure(t, old); !asError(err, new(*cluster.RemovedError)) {
+			t.Errorf("the old leader stopped with %v, want a RemovedError", err)
 		}
 		c.Close(old.ID())
 	})
 }
 
-// Of two who remove the leader at the same time, the second is sent on as the first is. The old
-// leader, which nobody answers any more by then, does not take the others for dead.
+// If two clients remove the leader concurrently, both are redirected. The other nodes may already
+// ignore the old leader when it handles the second request, and it must not conclude that they are
+// down and refuse the removal as unsafe.
 func TestMembers_RemoveLeader_Twice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		old := c.Leader()
-		errs, _ := answers(2, func(int) error {
+		errs, _ := runConcurrently(2, func(int) error {
 			_, err := old.Remove(ctx, old.ID())
 			if next, ok := errors.AsType[*cluster.NotLeader](err); ok {
 				// Following a redirect takes time. Without any delay, the request could arrive
@@ -172,15 +177,15 @@ func TestMembers_RemoveLeader_Twice(t *testing.T) {
 		})
 		for _, err := range errs {
 			if err != nil && !asError(err, new(*cluster.NoMember)) {
-				t.Errorf("%v, want that it is removed, or no member any more", err)
+				t.Errorf("the removal returned %v, want success or a NoMember error", err)
 			}
 		}
-		failure(t, old)
+		awaitFailure(t, old)
 		c.Close(old.ID())
 	})
 }
 
-// The only voter says that nobody else can lead, also if there is a spare.
+// The only voter refuses to transfer its leadership, even if there is a nonvoter.
 func TestTransfer_OnlyVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
@@ -189,18 +194,19 @@ func TestTransfer_OnlyVoter(t *testing.T) {
 		c.Start("n2")
 		untilMembers(c, "n1 voter, n2 nonvoter")
 		if _, err := c.Leader().Transfer(ctx, ""); !asError(err, new(*cluster.Unsafe)) {
-			t.Errorf("%T: %v", err, err)
+			t.Errorf("Transfer returned %T: %v; want an Unsafe error", err, err)
 		}
 	})
 }
 
-// One voter gets two more at once.
+// The only voter cannot be removed. A second node remains a nonvoter until a third node joins, and
+// then both become voters.
 func TestMembers_OneBecomesThree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
 		_, err := c.Leader().Remove(ctx, "n1")
 		if err == nil || !strings.Contains(err.Error(), "the only voter") {
-			t.Errorf("the only voter: %v", err)
+			t.Errorf("removing the only voter returned %v, want a refusal", err)
 		}
 		c.Add("n2")
 		c.Start("n2")
@@ -212,8 +218,9 @@ func TestMembers_OneBecomesThree(t *testing.T) {
 	})
 }
 
-// Whoever joins may die at any of its writes, and lose any answer: it becomes one member.
-func TestMembers_JoinIsCutOff(t *testing.T) {
+// A joining node may crash repeatedly at any of its disk writes. It still becomes a member exactly
+// once.
+func TestMembers_CrashDuringJoin_JoinsOnce(t *testing.T) {
 	for _, w := range []clustertest.Write{clustertest.WriteIncarnation, clustertest.WriteJoined, clustertest.WriteLog, clustertest.WriteFormed, clustertest.WriteTerm} {
 		t.Run(string(w), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -230,7 +237,7 @@ func TestMembers_JoinIsCutOff(t *testing.T) {
 					if n, err := c.TryStart("n4"); err == nil {
 						select {
 						case <-n.Failed():
-						case <-time.After(3 * time.Second): // it writes no such thing any more
+						case <-time.After(3 * time.Second): // The node did not perform that kind of write.
 						}
 						c.Crash("n4")
 					}
@@ -243,8 +250,9 @@ func TestMembers_JoinIsCutOff(t *testing.T) {
 	}
 }
 
-// A voter whose disk was lost takes no part under its old name: it says what has to be done,
-// and joins by itself when that is done.
+// A voter that has lost its disk must not take part in Raft, because it has forgotten its log and
+// its vote. Its status tells the operator to remove it. After the removal, it joins automatically as
+// a new member.
 func TestMembers_LostDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -254,16 +262,16 @@ func TestMembers_LostDisk(t *testing.T) {
 		n := c.Start(lost)
 		time.Sleep(5 * time.Second)
 		if s := n.Status(); s.Role != cluster.Starting || !strings.Contains(s.Waiting, "leasehold members remove "+lost) {
-			t.Fatalf("%+v", s)
+			t.Fatalf("the wiped node has the status %+v, want it to wait for its removal", s)
 		}
 		mustRemove(t, c.Leader(others(c, lost)...), lost)
 		untilMembers(c, "n1 voter, n2 voter, n3 voter")
 	})
 }
 
-// A voter that was removed, wiped and has joined anew does not vote for a node that still
-// counts on its old folder: the two would elect a second leader.
-func TestMembers_NoVoteUnderAnOldName(t *testing.T) {
+// n2 is removed, wiped and joins again as a new member. It must not vote for n1, whose outdated
+// configuration still lists the old n2. Otherwise those two nodes would elect a second leader.
+func TestMembers_RejoinedNode_DoesNotVoteAsItsFormerSelf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		leader := transfer(t, c, "n3")
@@ -276,12 +284,12 @@ func TestMembers_NoVoteUnderAnOldName(t *testing.T) {
 		c.Until("five nodes vote", func() bool { return strings.Count(suffrages(leader), " voter") == 5 })
 		transfer(t, c, "n3") // A promotion can cause an election; see membership.commit.
 		mustRemove(t, leader, "n2")
-		failure(t, c.Node("n2"))
+		awaitFailure(t, c.Node("n2"))
 		c.Close("n2")
 
 		c.Wipe("n2")
 		c.Disk("n2").Before = func(w clustertest.Write) error {
-			if w == clustertest.WriteJoined { // the leader has said yes, and n2 has no log yet
+			if w == clustertest.WriteJoined { // The leader has accepted the join, and n2 has no log yet.
 				c.Heal()
 				for _, one := range []string{"n1", "n2"} {
 					for _, other := range []string{"n3", "n4", "n5"} {
@@ -296,12 +304,12 @@ func TestMembers_NoVoteUnderAnOldName(t *testing.T) {
 		g := mustAcquire(t, leader, acquire("a", "h", "1", time.Hour))
 		watched := 30 * time.Second
 		if testing.Short() {
-			watched = 10 * time.Second // some ten elections
+			watched = 10 * time.Second // about ten elections
 		}
 		for end := time.Now().Add(watched); time.Now().Before(end); {
 			time.Sleep(100 * time.Millisecond)
 			if s := c.Node("n1").Status(); s.Role == cluster.Leader {
-				t.Fatalf("n1 leads in term %d, beside %s: %+v", s.Term, leader.ID(), n2.Status())
+				t.Fatalf("n1 is a second leader in term %d, in addition to %s; the status of n2 is %+v", s.Term, leader.ID(), n2.Status())
 			}
 		}
 		if s := n2.Status(); s.Role != cluster.Follower {
@@ -326,15 +334,16 @@ func TestMembers_Moved(t *testing.T) {
 		c.Stop("n3")
 		at = "moved:8000"
 		c.Start("n3")
-		c.Until("the others know", func() bool {
+		c.Until("n2 lists the new address of n3", func() bool {
 			return slices.ContainsFunc(c.Node("n2").Members().Members, func(m cluster.MemberStatus) bool { return m.ID == "n3" && m.Address == at })
 		})
 		untilMembers(c, "n1 voter, n2 voter, n3 voter")
 	})
 }
 
-// Members that have all moved at once find no leader who could agree. They say what can be
-// done, and serve again at their old addresses.
+// If all members move at the same time, there is no leader to accept the new addresses. Each node's
+// status then explains how to recover. The advice disappears when the nodes return to their old
+// addresses.
 func TestMembers_AllMoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c *clustertest.Cluster
@@ -359,7 +368,7 @@ func TestMembers_AllMoved(t *testing.T) {
 				said := c.Node(id).Status().Waiting
 				for _, hint := range []string{"--address " + clustertest.AddressOf(id) + ";", "leasehold snapshot --help"} {
 					if strings.Contains(said, hint) != away {
-						t.Errorf("away %t: %s says %q", away, id, said)
+						t.Errorf("moved is %t, and %s waits for %q; want the hint %q only after the move", away, id, said, hint)
 					}
 				}
 			}

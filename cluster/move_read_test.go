@@ -13,9 +13,9 @@ import (
 	"leasehold/cluster/clustertest"
 )
 
-// Earlier versions change a member's address in the configuration, and a node probes the old address
-// for a moment afterwards. The directory that was left behind there knows nothing of a later leader,
-// so its response does not confirm a read.
+// Earlier versions move a member by changing its address in the configuration, and the leader probes
+// the old address for a moment afterwards. A node that runs there on the original data directory
+// knows nothing of a later leader, so its response must not confirm a read.
 func TestMove_DirectoryLeftBehind_ConfirmsNoRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path, n3IsImpatient := filepath.Join(t.TempDir(), "original"), false
@@ -32,7 +32,8 @@ func TestMove_DirectoryLeftBehind_ConfirmsNoRead(t *testing.T) {
 		c.Stop("n1")
 		time.Sleep(time.Second)
 
-		// The original starts while n2 stores the move, and responds to a probe.
+		// The node on the original directory starts while n2 is storing the move, and responds to a
+		// probe.
 		storing := make(chan struct{})
 		store := sync.OnceFunc(func() { close(storing) })
 		defer store()
@@ -60,7 +61,7 @@ func TestMove_DirectoryLeftBehind_ConfirmsNoRead(t *testing.T) {
 		}
 		defer moving.Close()
 
-		// n3 and the copy elect a leader before n2 has replaced its link.
+		// n3 and the copy elect a leader before n2 has started to probe the new address of n1.
 		c.Crash("n3")
 		n3IsImpatient = true
 		c.Start("n3")

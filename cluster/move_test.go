@@ -72,10 +72,10 @@ func (c *copyable) expectStale(path, address string) {
 	n, err := c.open(path, address)
 	if err == nil {
 		defer n.Close()
-		err = failure(c.t, n)
+		err = awaitFailure(c.t, n)
 	}
 	if !asError(err, new(*cluster.StaleError)) {
-		c.t.Errorf("at %s the node stops with %v, want that its directory is stale", address, err)
+		c.t.Errorf("at %s the node stopped with %v, want a StaleError", address, err)
 	}
 }
 
@@ -85,15 +85,15 @@ func (c *copyable) expectRemoved(path, address string) {
 	n, err := c.open(path, address)
 	if err == nil {
 		defer n.Close()
-		err = failure(c.t, n)
+		err = awaitFailure(c.t, n)
 	}
 	if !asError(err, new(*cluster.RemovedError)) {
 		c.t.Errorf("at %s the node stops with %v, want a RemovedError", address, err)
 	}
 }
 
-// The directory that a move has left behind belongs to a removed member, even while the member that
-// has moved is silent.
+// After n1 has moved with a copy of its data directory, the original directory belongs to a removed
+// member. A node on that directory stops, even while the moved node is down.
 func TestMove_DirectoryLeftBehind_IsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCopyable(t, 3)
@@ -102,7 +102,7 @@ func TestMove_DirectoryLeftBehind_IsRemoved(t *testing.T) {
 		c.expectRemoved(c.original, clustertest.AddressOf("n1"))
 		c.expectRemoved(c.original, movedAddress)
 		if got := addressOf(c.Leader(), "n1"); got != movedAddress {
-			t.Errorf("the cluster knows n1 at %s", got)
+			t.Errorf("the leader lists n1 at %s, want %s", got, movedAddress)
 		}
 	})
 }
@@ -149,7 +149,7 @@ func TestMove_CopyFromBeforeTheMove_DoesNotVote(t *testing.T) {
 	}
 }
 
-// A node that has moved is ready only when the cluster has as many voters as it will get.
+// A node that has moved is ready only after the promotions that follow its move have finished.
 func TestMove_Ready_WaitsForThePromotion(t *testing.T) {
 	for size, want := range map[int]int{3: 3, 4: 3, 5: 5} {
 		synctest.Test(t, func(t *testing.T) {
@@ -174,7 +174,8 @@ func TestMove_WithASpare_SpareBecomesTheVoter(t *testing.T) {
 	})
 }
 
-// A second copy that moves does not displace the first copy, which is still a nonvoter.
+// Two copies of n1's directory start at different new addresses. The second must not replace the
+// first, even while the first is still a nonvoter.
 func TestMove_SecondCopy_IsStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCopyable(t, 3)
@@ -190,8 +191,8 @@ func TestMove_SecondCopy_IsStale(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer second.Close()
-		if err := failure(t, second); !asError(err, new(*cluster.StaleError)) {
-			t.Errorf("the second copy stops with %v, want that it is stale", err)
+		if err := awaitFailure(t, second); !asError(err, new(*cluster.StaleError)) {
+			t.Errorf("the second copy stopped with %v, want a StaleError", err)
 		}
 		c.Until("the first copy is ready", func() bool { return first.Ready() == nil })
 	})
@@ -236,8 +237,8 @@ func TestMove_Interrupted_CompletesAtTheNewAddress(t *testing.T) {
 			}
 			return nil
 		})
-		if err := endOf(t, c, "n3"); !errors.Is(err, errNoPower) {
-			t.Fatalf("n3 stops with %v", err)
+		if err := startAndAwaitFailure(t, c, "n3"); !errors.Is(err, errNoPower) {
+			t.Fatalf("n3 stopped with %v, want the injected write error", err)
 		}
 		c.Disk("n3").SetBefore(nil)
 		time.Sleep(10 * time.Second)
@@ -247,8 +248,9 @@ func TestMove_Interrupted_CompletesAtTheNewAddress(t *testing.T) {
 	})
 }
 
-// The leader crashes after the removal. The two remaining voters need each other, so the move
-// continues when that node returns.
+// A move first removes the old member and then adds the new member. The leader crashes between these
+// steps. The remaining voter has no quorum, so the move continues only when the crashed node
+// returns.
 func TestMove_LeaderCrashes_CompletesWhenItReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		address := clustertest.AddressOf("n3")
@@ -319,8 +321,8 @@ func TestMove_ByAnEarlierVersion(t *testing.T) {
 					}
 				})
 				if !tc.saved {
-					if err := endOf(t, c, "n3"); !strings.Contains(err.Error(), "start it with --address "+movedAddress) {
-						t.Errorf("at its old address, n3 stops with %v", err)
+					if err := startAndAwaitFailure(t, c, "n3"); !strings.Contains(err.Error(), "start it with --address "+movedAddress) {
+						t.Errorf("at its old address, n3 stopped with %v, want the advice to use the new address", err)
 					}
 					clearConflict(t, c.Disk("n3"))
 				}
@@ -337,7 +339,7 @@ func TestMove_ByAnEarlierVersion(t *testing.T) {
 	}
 }
 
-// impostor opens a transport that only sends a hello.
+// impostor opens a transport that identifies itself with the given hello, but runs no node.
 func impostor(t *testing.T, c *clustertest.Cluster, listenAt string, hello transport.Hello) *transport.Transport {
 	t.Helper()
 	node, err := transport.Open(transport.Config{
@@ -351,8 +353,8 @@ func impostor(t *testing.T, c *clustertest.Cluster, listenAt string, hello trans
 	return node
 }
 
-// The leader removes a silent member only for a node that responds at the new address, and that
-// comes with a new incarnation.
+// The leader replaces a silent member with a node that claims to have moved only if that node
+// responds at its new address, names the member's incarnation, and has a new incarnation itself.
 func TestMove_DoubtfulRequest_IsRefused(t *testing.T) {
 	old := clustertest.AddressOf("n3")
 	for name, tc := range map[string]struct {
@@ -392,7 +394,8 @@ func TestMove_DoubtfulRequest_IsRefused(t *testing.T) {
 	}
 }
 
-// The move would leave the cluster with a single voter.
+// A move begins with the removal of the old member, which the one remaining voter cannot commit
+// alone.
 func TestMove_OneOfTwoVoters_Waits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCopyable(t, 2)
@@ -405,7 +408,7 @@ func TestMove_OneOfTwoVoters_Waits(t *testing.T) {
 		defer moved.Close()
 		time.Sleep(10 * time.Second)
 		if role := moved.Status().Role; role != cluster.Starting || n2.Ready() == nil {
-			t.Errorf("the moved node has the role %s, and n2 reports %v", role, n2.Ready())
+			t.Errorf("the moved node has the role %s, and Ready on n2 returns %v; want a starting node and an error", role, n2.Ready())
 		}
 	})
 }

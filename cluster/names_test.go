@@ -105,7 +105,8 @@ func TestNames_NameServerHangs_KnownAddressesAreUsed(t *testing.T) {
 	})
 }
 
-// Each round trip is within the limit of a probe, but a dial takes more than one.
+// Each round trip is shorter than the timeout of a probe, but a new connection needs several round
+// trips.
 func TestBootstrap_LongRoundTrips_ClusterForms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.Prepare(t, 3, clustertest.Options{})
@@ -141,7 +142,9 @@ func TestJoin_NameOfAllNodes_EveryAddressCounts(t *testing.T) {
 	}
 }
 
-// The silent machine may belong to the cluster that this node was in before it lost its disk.
+// The name in --join resolves to an address that does not respond. That machine may belong to the
+// cluster that this node was in before it lost its disk, so the node forms no cluster. A silent IPv6
+// address does not count if the nodes respond only over IPv4.
 func TestBootstrap_NameOfJoinWithASilentAddress_FormsNothing(t *testing.T) {
 	for silent, forms := range map[string]bool{"off": false, "::1": true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -149,7 +152,7 @@ func TestBootstrap_NameOfJoinWithASilentAddress_FormsNothing(t *testing.T) {
 			c := clustertest.New(t, 1, names.options(func(cfg *cluster.Config) { cfg.Join = []string{"all:8000"} }))
 			time.Sleep(time.Minute)
 			if s := c.Node("n1").Status(); (s.Role == cluster.Leader) != forms {
-				t.Errorf("with %s silent, n1 is %s: %s", silent, s.Role, s.Waiting)
+				t.Errorf("with %s silent, n1 is %s and waits for %q; want it to form a cluster: %v", silent, s.Role, s.Waiting, forms)
 			}
 			c.Close("n1")
 		})
@@ -166,7 +169,7 @@ func TestBootstrap_Waiting_GivesAReasonForEachMissingMember(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for _, want := range []string{"n2: connection refused", "n3: no response within 500ms", "n4: the name unknown is unknown"} {
 			if got := n1.Status().Waiting; !strings.Contains(got, want) {
-				t.Errorf("%q lacks %q", got, want)
+				t.Errorf("n1 waits for %q, want that to contain %q", got, want)
 			}
 		}
 		c.Close("n1")

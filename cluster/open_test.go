@@ -12,8 +12,8 @@ import (
 	"leasehold/cluster"
 )
 
-// A first start that is refused for want of the cluster's list leaves nothing behind.
-func TestOpen_NoFounders_WritesNothing(t *testing.T) {
+// A first start without --cluster or --join is refused, and creates no files.
+func TestOpen_NoClusterList_WritesNothing(t *testing.T) {
 	parent := t.TempDir()
 	for name, prepare := range map[string]func(path string) error{
 		"no folder":       func(string) error { return nil },
@@ -29,13 +29,13 @@ func TestOpen_NoFounders_WritesNothing(t *testing.T) {
 			cfg := cluster.DefaultConfig()
 			cfg.ID, cfg.Address, cfg.Disk = "n1", "127.0.0.1:1", &cluster.Folder{Path: path, Logger: hclog.NewNullLogger()}
 			if n, err := cluster.Open(cfg); err == nil || !strings.Contains(err.Error(), "--cluster") {
-				t.Errorf("got %v, %v", n, err)
+				t.Errorf("Open returned %v, %v; want an error that mentions --cluster", n, err)
 			}
 			if after, _ := filepath.Glob(path + "/*"); !slices.Equal(before, after) {
-				t.Errorf("it has left %v", after)
+				t.Errorf("after the refused start the directory contains %v, want %v", after, before)
 			}
 			if _, err := os.Stat(path); name == "no folder" && err == nil {
-				t.Error("it has left the folder")
+				t.Error("the refused start has created the data directory")
 			}
 		})
 	}

@@ -23,8 +23,8 @@ func untilVotes(c *clustertest.Cluster, leader *cluster.Node, id string) time.Du
 	return time.Since(begun)
 }
 
-// Four voters need a larger majority than three, so the spares must first keep up for 3 s. The time
-// before an absence does not count.
+// Four voters need a larger majority than three, so nonvoters must keep up with the log for 3 s
+// before they are promoted. A partition restarts that period.
 func TestPromote_AfterAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -45,8 +45,9 @@ func TestPromote_AfterAbsence(t *testing.T) {
 	})
 }
 
-// A spare with an empty directory is not mistaken for the earlier spare with the same ID and address.
-func TestPromote_AnotherFolder(t *testing.T) {
+// A nonvoter that restarts with an empty disk must not be promoted in place of the earlier nonvoter
+// with the same ID and address.
+func TestPromote_WipedNonvoter_IsNotMistakenForItsPredecessor(t *testing.T) {
 	step := 50 * time.Millisecond
 	if testing.Short() {
 		step = 250 * time.Millisecond
@@ -80,7 +81,8 @@ func writeOften(leader *cluster.Node) (stop func()) {
 	return func() { stopped.Store(true); writes.Wait() }
 }
 
-// A node with a slow disk always lacks the latest entries of a busy cluster.
+// In a busy cluster, a node with a slow disk always lacks the latest entries. It must still be
+// promoted.
 func TestPromote_SlowNode_BecomesTheThirdVoter(t *testing.T) {
 	for _, flush := range []time.Duration{170 * time.Millisecond, 600 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
@@ -113,7 +115,8 @@ func TestPromote_SlowNodes_JoinASingleVoter(t *testing.T) {
 	})
 }
 
-// Such voters could not commit a request in time, so a crash would stop the cluster.
+// Nodes with very slow disks are not promoted. If a quorum depended on them, requests would time
+// out.
 func TestPromote_VerySlowNodes_StaySpares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -135,7 +138,8 @@ func TestPromote_VerySlowNodes_StaySpares(t *testing.T) {
 	})
 }
 
-// An operator who waits for readiness after each step may stop the next node immediately.
+// An operator may stop the next node as soon as a new node is ready, so a node that is due for
+// promotion is ready only when it is a voter.
 func TestReady_NewNode_WaitsForItsVote(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
@@ -160,7 +164,8 @@ func TestReady_NewNode_WaitsForItsVote(t *testing.T) {
 	}
 }
 
-// What a node lacks after it was away is known with its first answer: it is not asked to lead.
+// The first probe response after a partition shows how far a node is behind, so the leader refuses
+// to transfer its leadership to that node.
 func TestTransfer_AfterAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -174,26 +179,26 @@ func TestTransfer_AfterAbsence(t *testing.T) {
 		}
 		c.Isolate(away)
 		time.Sleep(5 * time.Second)
-		errs, _ := answers(3000, func(i int) error {
+		errs, _ := runConcurrently(3000, func(i int) error {
 			_, err := leader.Acquire(ctx, acquire(fmt.Sprint(i), "h", "1", time.Hour))
 			return err
 		})
 		if err := errors.Join(errs...); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second) // a question from before the writes is given up
+		time.Sleep(time.Second) // Probes from before the writes time out.
 		c.Heal()
-		c.Until("it answers", func() bool {
+		c.Until("the leader reaches the follower again", func() bool {
 			return slices.ContainsFunc(leader.Members().Members, func(m cluster.MemberStatus) bool { return m.ID == away && m.Reachable })
 		})
 		if _, err := leader.Transfer(ctx, away); !asError(err, new(*cluster.Unsafe)) || !strings.Contains(err.Error(), "entries behind") {
-			t.Errorf("%v, want that it is behind", err)
+			t.Errorf("Transfer returned %v, want an Unsafe error that says how far the node is behind", err)
 		}
 	})
 }
 
-// The leader is lost just after it has made a voter, which one of the others has not heard of.
-// Those two are a majority, and elect a leader.
+// The leader crashes just after it has promoted n2, and n3 has not received that change. n2 and n3
+// are still a majority, and must elect a leader.
 func TestPromote_UnknownToTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -210,7 +215,7 @@ func TestPromote_UnknownToTheOthers(t *testing.T) {
 		c.Crash("n1")
 		c.Heal()
 		if knows := suffrages(c.Node("n3")); knows != before {
-			t.Fatalf("n3 knows of %s", knows)
+			t.Fatalf("n3 lists the members %s, want the members from before the promotion", knows)
 		}
 		c.Leader()
 	})

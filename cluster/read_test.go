@@ -13,9 +13,9 @@ import (
 	"leasehold/lease"
 )
 
-// stubborn gives one node timeouts so long that it goes on believing in its
-// leadership when the others have long elected another.
-func stubborn(id string) clustertest.Options {
+// withLongTimeouts gives one node very long Raft timeouts. As a leader, that node does not step down
+// until long after the others have elected a new leader.
+func withLongTimeouts(id string) clustertest.Options {
 	return clustertest.Options{Configure: func(cfg *cluster.Config) {
 		if cfg.ID == id {
 			cfg.HeartbeatTimeout, cfg.ElectionTimeout = 10*time.Second, 10*time.Second
@@ -23,90 +23,91 @@ func stubborn(id string) clustertest.Options {
 	}}
 }
 
-// deceive brings about the situation in which acknowledgements of an old leader
-// (n1) are still under way to it when the others have elected a new one, which
-// has released the lease and granted it anew. It returns the old leader, the new
-// one, and when the first of those acknowledgements will arrive. What they send
-// to n1 takes latency; what n1 sends does not reach them any more.
-func deceive(t *testing.T, c *clustertest.Cluster, latency time.Duration) (old, leader *cluster.Node, arrival time.Time) {
+// deposeWithDelayedAcks replaces the leader n1 without n1 noticing. Messages to n1 are delayed by
+// latency, and messages from n1 are blocked. The other nodes elect a new leader, which releases the
+// lease "job" and grants it to a new holder, while their earlier acknowledgements to n1 are still in
+// flight. The function returns both leaders, and the time at which the first delayed acknowledgement
+// arrives.
+func deposeWithDelayedAcks(t *testing.T, c *clustertest.Cluster, latency time.Duration) (old, leader *cluster.Node, arrival time.Time) {
 	t.Helper()
 	old = transfer(t, c, "n1")
 	g := mustAcquire(t, old, acquire("job", "old holder", "1", time.Minute))
-	time.Sleep(time.Second) // all is quiet
+	time.Sleep(time.Second) // Let the cluster become idle.
 	c.Delay("n2", "n1", latency)
 	c.Delay("n3", "n1", latency)
 	arrival = time.Now().Add(latency)
-	time.Sleep(300 * time.Millisecond) // they acknowledge some more entries and heartbeats
+	time.Sleep(300 * time.Millisecond) // The followers acknowledge a few more heartbeats.
 	c.Cut("n1", "n2")
 	c.Cut("n1", "n3")
 	leader = c.Leader("n2", "n3")
 	mustRelease(t, leader, "job", g)
 	mustAcquire(t, leader, acquire("job", "new holder", "2", time.Minute))
 	if time.Now().After(arrival.Add(-100 * time.Millisecond)) {
-		t.Fatalf("the election took too long; this test shows nothing")
+		t.Fatalf("the election took too long, so the test checks nothing")
 	}
 	if s := old.Status(); s.Role != cluster.Leader || s.Term >= leader.Status().Term {
-		t.Fatalf("the old leader knows better: %+v", s)
+		t.Fatalf("the old leader has already noticed its replacement: %+v", s)
 	}
 	return old, leader, arrival
 }
 
-// A leader that has been replaced without knowing never shows what the new
-// leader has undone, whatever acknowledgements are still under way to it.
+// A leader that has been replaced without noticing must not serve a linearizable read, which would
+// show the old holder. That holds even when delayed acknowledgements from its former followers
+// arrive during the read.
 func TestNode_Lease_OnDeposedLeader_NeverShowsOldHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := clustertest.New(t, 3, stubborn("n1"))
-		old, _, arrival := deceive(t, c, 4*time.Second)
+		c := clustertest.New(t, 3, withLongTimeouts("n1"))
+		old, _, arrival := deposeWithDelayedAcks(t, c, 4*time.Second)
 		time.Sleep(time.Until(arrival.Add(-50 * time.Millisecond)))
 		stale, _, err := old.Lease(ctx, "job", cluster.Stale)
 		if err != nil || stale.Lease == nil || stale.Lease.Grant.Holder != "old holder" {
-			t.Fatalf("the old leader's own state is %+v, %v; this test shows nothing", stale, err)
+			t.Fatalf("a stale read on the old leader returned %+v, %v; want the old holder, or the test checks nothing", stale, err)
 		}
-		asked := 0
-		c.Net.Heal("n1:8000", "n2:8000") // n1 may ask, so it must come to see
+		reads := 0
+		c.Net.Heal("n1:8000", "n2:8000") // The probes of n1 now reach nodes that know the newer term.
 		c.Net.Heal("n1:8000", "n3:8000")
 		for until := arrival.Add(time.Second); time.Now().Before(until); {
-			errs, slowest := answers(10, func(i int) error {
+			errs, slowest := runConcurrently(10, func(i int) error {
 				time.Sleep(time.Duration(i) * 3 * time.Millisecond)
 				view, read, err := old.Lease(ctx, "job", cluster.Linearizable)
 				if err == nil {
-					t.Errorf("%v from the arrival the old leader answers %+v as of index %d", time.Since(arrival), view, read.Index)
+					t.Errorf("%v after the delayed acknowledgements arrived, the old leader served %+v at index %d", time.Since(arrival), view, read.Index)
 				}
 				return err
 			})
-			asked += len(errs)
+			reads += len(errs)
 			if slowest > 2*time.Second+30*time.Millisecond {
-				t.Errorf("a read took %v", slowest)
+				t.Errorf("a read took %v, want at most 2s", slowest)
 			}
 		}
-		if asked < 10 {
-			t.Errorf("only %d reads", asked)
+		if reads < 10 {
+			t.Errorf("the test made only %d reads, want at least 10", reads)
 		}
 		c.DelayAll(0)
 	})
 }
 
-// This is why reads are not confirmed by raft.VerifyLeader: in the same
-// situation it is content with acknowledgements from before the question, and
-// confirms a leader that has been replaced. If this test fails, the library has
-// changed, and peers.confirm may have become unnecessary.
+// This test shows why reads do not use raft.VerifyLeader. In the same situation as above,
+// VerifyLeader counts acknowledgements that were sent before it was called, and so confirms a leader
+// that has been replaced. If this test fails, the library has changed, and peers.confirm may have
+// become unnecessary.
 func TestRaft_VerifyLeader_ConfirmsDeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := clustertest.New(t, 3, stubborn("n1"))
-		old, leader, arrival := deceive(t, c, 4*time.Second)
+		c := clustertest.New(t, 3, withLongTimeouts("n1"))
+		old, leader, arrival := deposeWithDelayedAcks(t, c, 4*time.Second)
 		time.Sleep(time.Until(arrival.Add(-50 * time.Millisecond)))
-		asked := time.Now()
+		began := time.Now()
 		err := old.Raft().VerifyLeader().Error()
-		t.Logf("VerifyLeader on the leader of term %d, %v after it was asked: %v; term %d had begun by then", old.Status().Term, time.Since(asked), err, leader.Status().Term)
+		t.Logf("VerifyLeader on the leader of term %d took %v and returned %v; term %d had begun by then", old.Status().Term, time.Since(began), err, leader.Status().Term)
 		if err != nil {
-			t.Errorf("VerifyLeader noticed: %v", err)
+			t.Errorf("VerifyLeader returned %v, want it to confirm the deposed leader wrongly", err)
 		}
 		c.DelayAll(0)
 	})
 }
 
-// A read is confirmed only by answers to questions that were asked after it had
-// come: it takes a whole round trip, however many answers are under way already.
+// Only responses to probes that were sent after a read arrived can confirm that read. So every read
+// takes at least one round trip, however many responses are already in flight.
 func TestNode_Lease_ConfirmationTakesARoundTrip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -115,12 +116,12 @@ func TestNode_Lease_ConfirmationTakesARoundTrip(t *testing.T) {
 		const roundTrip = 120 * time.Millisecond
 		c.DelayAll(roundTrip / 2)
 		time.Sleep(time.Second)
-		errs, _ := answers(300, func(i int) error {
+		errs, _ := runConcurrently(300, func(i int) error {
 			time.Sleep(time.Duration(i) * 7 * time.Millisecond)
-			asked := time.Now()
+			began := time.Now()
 			_, _, err := leader.Lease(ctx, "job", cluster.Linearizable)
-			if took := time.Since(asked); err == nil && (took < roundTrip || took > 3*roundTrip) {
-				return fmt.Errorf("read %d was confirmed after %v, a round trip takes %v", i, took, roundTrip)
+			if took := time.Since(began); err == nil && (took < roundTrip || took > 3*roundTrip) {
+				return fmt.Errorf("read %d was confirmed after %v, want one to three round trips of %v", i, took, roundTrip)
 			}
 			return err
 		})
@@ -132,33 +133,33 @@ func TestNode_Lease_ConfirmationTakesARoundTrip(t *testing.T) {
 	})
 }
 
-// The node's own term counts as well: one that has itself voted for another
-// leader confirms nothing for the term before, even if the only other node that
-// it reaches knows of no newer one.
+// The leadership check of a read also considers the node's own term. A node that has voted in a
+// newer term must not confirm its old term, even if the only other node that it reaches is still in
+// the old term.
 func TestNode_Confirm_OwnTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := clustertest.New(t, 3, stubborn("n3"))
+		c := clustertest.New(t, 3, withLongTimeouts("n3"))
 		old := transfer(t, c, "n1")
 		term := old.Status().Term
 		time.Sleep(time.Second)
 		c.Net.Partition([]string{"n1:8000", "n2:8000"}, []string{"n3:8000"})
 		transfer(t, c, "n2")
 		c.Until("n1 follows", func() bool { return old.Status().Term > term })
-		// From here on n1 reaches only n3, which has slept through the election.
+		// From now on n1 reaches only n3, which has missed the election.
 		c.Net.Partition([]string{"n1:8000"}, []string{"n2:8000"})
 		c.Net.Heal("n1:8000", "n3:8000")
 		c.Net.Heal("n3:8000", "n1:8000")
 		if got := c.Node("n3").Status().Term; got != term {
-			t.Fatalf("n3 is in term %d; this test shows nothing", got)
+			t.Fatalf("n3 has advanced to term %d, so the test checks nothing", got)
 		}
 		if err := old.Confirm(ctx, term); err == nil {
-			t.Errorf("confirmed that no leader after term %d exists, in term %d", term, old.Status().Term)
+			t.Errorf("n1 confirmed its leadership of term %d, although it is in term %d", term, old.Status().Term)
 		}
 	})
 }
 
-// Reads that wait on behalf of different terms do not keep each other waiting
-// for ever, nor share an answer.
+// Concurrent leadership checks for different terms neither block each other nor share a result. Only
+// the checks for the current term succeed.
 func TestNode_Confirm_DifferentTerms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -166,23 +167,23 @@ func TestNode_Confirm_DifferentTerms(t *testing.T) {
 		term := leader.Status().Term
 		c.DelayAll(20 * time.Millisecond)
 		time.Sleep(time.Second)
-		errs, slowest := answers(40, func(i int) error {
+		errs, slowest := runConcurrently(40, func(i int) error {
 			time.Sleep(time.Duration(i) * 5 * time.Millisecond)
 			return leader.Confirm(ctx, term-uint64(i%2))
 		})
 		for i, err := range errs {
 			if (err == nil) != (i%2 == 0) {
-				t.Errorf("request %d for term %d: %v", i, term-uint64(i%2), err)
+				t.Errorf("check %d for term %d returned %v, want success only for the current term", i, term-uint64(i%2), err)
 			}
 		}
 		if slowest > 500*time.Millisecond {
-			t.Errorf("the slowest took %v", slowest)
+			t.Errorf("the slowest check took %v, want at most 500ms", slowest)
 		}
 	})
 }
 
-// A list is cut into pages in the order of names, each of which says where the
-// next begins; together they hold every lease under the prefix once.
+// Leases are listed in pages, in order of name, and each page says where the next begins. Together
+// the pages contain every lease with the prefix exactly once.
 func TestNode_Leases_Pages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -215,7 +216,7 @@ func TestNode_Leases_Pages(t *testing.T) {
 					}
 					for _, v := range page.Leases {
 						if v.Lease == nil || v.Remaining <= 0 || v.Remaining > time.Hour {
-							t.Errorf("%+v is no held lease with its time", v)
+							t.Errorf("the list contains %+v, want a held lease with a remaining time of at most 1h", v)
 						}
 						got = append(got, v.Name)
 					}
@@ -229,7 +230,7 @@ func TestNode_Leases_Pages(t *testing.T) {
 				}
 			}
 		}
-		// After need be no lease, nor lie under the prefix.
+		// After does not have to name an existing lease, or to start with the prefix.
 		for after, want := range map[string]int{"a": 2, "b/gone": 0, "b/24": 0, "b/10x": 2, "zz": 0} {
 			page, _, err := leader.Leases(ctx, cluster.LeaseQuery{Prefix: "b/2", After: after, Limit: 2}, cluster.Linearizable)
 			if err != nil || len(page.Leases) != want {
@@ -239,8 +240,8 @@ func TestNode_Leases_Pages(t *testing.T) {
 	})
 }
 
-// What a request id has come to can be asked: live grants and ended ones, for
-// every lease and holder that used it.
+// A lookup by request ID returns the live and ended grants of every lease and holder that used the
+// ID. Refused requests are not remembered.
 func TestNode_Requests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -253,13 +254,13 @@ func TestNode_Requests(t *testing.T) {
 
 		known, read, err := leader.Requests(ctx, cluster.RequestQuery{ID: "r"}, cluster.Linearizable)
 		if err != nil || len(known) != 2 || read.Index == 0 {
-			t.Fatalf("%+v, %+v, %v, want two", known, read, err)
+			t.Fatalf("the lookup returned %+v, %+v, %v; want two grants", known, read, err)
 		}
 		if r := known[0]; r.Name != "live" || r.Holder != "h" || r.Grant == nil || r.Grant.Token != live.Token || r.Ended != nil {
-			t.Errorf("the live one is %+v", r)
+			t.Errorf("the first result is %+v, want the live grant", r)
 		}
 		if r := known[1]; r.Name != "gone" || r.Holder != "other" || r.Ended == nil || r.Ended.Token != gone.Token || r.Ended.How != lease.Released || r.Grant != nil {
-			t.Errorf("the ended one is %+v", r)
+			t.Errorf("the second result is %+v, want the released grant", r)
 		}
 		for _, id := range []string{"refused", "never seen", ""} {
 			if known, _, err := leader.Requests(ctx, cluster.RequestQuery{ID: id}, cluster.Linearizable); err != nil || len(known) != 0 {
@@ -267,13 +268,13 @@ func TestNode_Requests(t *testing.T) {
 			}
 		}
 		if _, _, err := c.Follower().Requests(ctx, cluster.RequestQuery{ID: "r"}, cluster.Linearizable); !isNotLeader(err) {
-			t.Errorf("a follower says %v, want who leads", err)
+			t.Errorf("a follower returned %v, want NotLeader", err)
 		}
 	})
 }
 
-// A follower refuses linearizable reads by naming the leader, and labels stale
-// ones with what they were made from.
+// A follower redirects linearizable reads to the leader. It serves stale reads, and reports its
+// applied index and its last contact with the leader.
 func TestNode_Lease_OnFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -285,20 +286,20 @@ func TestNode_Lease_OnFollower(t *testing.T) {
 		}
 		view, read, err := follower.Lease(ctx, "job", cluster.Stale)
 		if err != nil || view.Lease == nil || view.Lease.Grant.Token != g.Token || view.Remaining >= 0 {
-			t.Errorf("%+v, %v, want token %d and no remaining time", view, err, g.Token)
+			t.Errorf("the stale read returned %+v, %v; want token %d and an unknown remaining time", view, err, g.Token)
 		}
 		if read.Index != g.Token || read.Leader.ID != leader.ID() || read.LastContact <= 0 || read.LastContact > time.Second || read.ClusterID != leader.Status().ClusterID {
-			t.Errorf("the read is labelled %+v", read)
+			t.Errorf("the stale read is described as %+v, want the index of the grant and a recent contact with the leader", read)
 		}
 		view, read, err = leader.Lease(ctx, "job", cluster.Stale)
 		if err != nil || view.Remaining != 59*time.Second || read.LastContact != 0 {
-			t.Errorf("on the leader: %+v, %+v, %v", view, read, err)
+			t.Errorf("a stale read on the leader returned %+v, %+v, %v; want 59s remaining and a LastContact of 0", view, read, err)
 		}
 	})
 }
 
-// A page of the log holds what was asked for and is there, and nothing panics on
-// bounds that nobody should ask for.
+// Log returns the requested entries as far as they exist, and handles extreme arguments without a
+// panic.
 func TestNode_Log_Bounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -306,13 +307,13 @@ func TestNode_Log_Bounds(t *testing.T) {
 		mustAcquire(t, leader, acquire("job", "h", "1", time.Minute))
 		all, err := leader.Log(0, 1000)
 		if err != nil || all.First != 1 || all.Last != uint64(len(all.Entries)) || all.Last < 4 {
-			t.Fatalf("%+v, %v", all, err)
+			t.Fatalf("Log returned %+v, %v; want all entries from index 1, and at least 4", all, err)
 		}
 		var kinds []string
 		for i, e := range all.Entries {
 			kinds = append(kinds, e.Kind)
 			if e.Index != uint64(i+1) || e.Term == 0 {
-				t.Errorf("entry %d is %+v", i+1, e)
+				t.Errorf("entry %d is %+v, want that index and a term", i+1, e)
 			}
 		}
 		for _, kind := range []string{"configuration", "noop", "lead", "acquire"} {
@@ -321,7 +322,7 @@ func TestNode_Log_Bounds(t *testing.T) {
 			}
 		}
 		if members := all.Entries[0].Members; len(members) != 3 || members[0].Suffrage != "voter" {
-			t.Errorf("the first configuration is %+v", members)
+			t.Errorf("the first configuration is %+v, want 3 voters", members)
 		}
 		last := all.Last
 		for _, q := range []struct {
@@ -345,14 +346,14 @@ func TestNode_Log_Bounds(t *testing.T) {
 				t.Errorf("from %d limit %d: %d entries of %d to %d, %v, want %d", q.from, q.limit, len(page.Entries), page.First, page.Last, err, q.want)
 			}
 			if q.want > 0 && page.Entries[0].Index != max(q.from, 1) {
-				t.Errorf("from %d it begins at %d", q.from, page.Entries[0].Index)
+				t.Errorf("the page from index %d begins at index %d", q.from, page.Entries[0].Index)
 			}
 		}
 	})
 }
 
-// The leader refuses what would pass its bounds before anything gets into the
-// log; leases that are held already are not affected.
+// The leader refuses a request that exceeds its limits without appending it to the log. Leases that
+// are already held are not affected.
 func TestNode_Limits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.MaxLeases = 2 }})
@@ -363,22 +364,22 @@ func TestNode_Limits(t *testing.T) {
 		_, err := leader.Acquire(ctx, acquire("c", "h", "1", time.Hour))
 		var limit *cluster.LimitError
 		if !asError(err, &limit) || limit.Code != "too_many_leases" {
-			t.Errorf("a third lease: %v", err)
+			t.Errorf("acquiring a third lease returned %v, want too_many_leases", err)
 		}
 		for _, ttl := range []time.Duration{-1, 0, 99 * time.Millisecond, 24*time.Hour + time.Millisecond} {
 			var field *lease.FieldError
 			if _, err := leader.Acquire(ctx, acquire("a", "h", "1", ttl)); !asError(err, &field) || field.Field != "ttl_ms" {
-				t.Errorf("acquire with a TTL of %v: %v", ttl, err)
+				t.Errorf("an acquire with a TTL of %v returned %v, want a FieldError for ttl_ms", ttl, err)
 			}
 			if ttl == 0 {
-				continue // for a renewal: as before
+				continue // In a renewal, a TTL of 0 keeps the current TTL.
 			}
 			if _, err := leader.Renew(ctx, lease.Renew{Name: "a", Holder: "h", Token: a.Token, TTL: ttl}); !asError(err, &field) {
-				t.Errorf("renew with a TTL of %v: %v", ttl, err)
+				t.Errorf("a renewal with a TTL of %v returned %v, want a FieldError", ttl, err)
 			}
 		}
 		if after := leader.Status().LastIndex; after != before {
-			t.Errorf("%d entries came of refused requests", after-before)
+			t.Errorf("the refused requests appended %d entries, want none", after-before)
 		}
 		mustAcquire(t, leader, acquire("a", "h", "1", time.Hour)) // a replay
 		mustRenew(t, leader, "a", a)

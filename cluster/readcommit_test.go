@@ -12,7 +12,8 @@ import (
 	"leasehold/lease"
 )
 
-// A follower may apply a grant, and report it as an event, before the leader does.
+// A follower may apply a grant, and report it as an event, before the leader applies it. The leader
+// must therefore apply all committed entries before it serves a read or checks a token.
 func TestNode_Read_WaitsForTheCommitIndex(t *testing.T) {
 	for name, use := range map[string]func(*testing.T, *cluster.Node, uint64){
 		"read": func(t *testing.T, leader *cluster.Node, token uint64) {
@@ -46,7 +47,8 @@ func TestNode_Read_WaitsForTheCommitIndex(t *testing.T) {
 	}
 }
 
-// The commit index may be that of a change of members, which the lease table never sees.
+// The entry at the commit index may be a membership change, which the lease table never applies. A
+// read must not wait for it.
 func TestNode_Read_AfterAChangeOfMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := clustertest.New(t, 3, clustertest.Options{}).Leader()
@@ -54,7 +56,7 @@ func TestNode_Read_AfterAChangeOfMembers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, _, err := leader.Lease(ctx, "job", cluster.Linearizable); err != nil {
-			t.Error(err)
+			t.Errorf("the read after a membership change failed: %v", err)
 		}
 	})
 }

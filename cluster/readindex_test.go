@@ -9,11 +9,11 @@ import (
 	"leasehold/transport"
 )
 
-// hello is an answer of a node that runs in that term.
+// hello returns the probe response of a running node in the given term.
 func hello(term uint64) transport.Hello { return transport.Hello{Running: true, Term: term} }
 
-// newRound is a round for term 5 under way among four other voters, of which two
-// are needed.
+// newRound returns a round of probes for term 5 that is in progress. It needs responses from two of
+// the four other voters.
 func newRound() (*peers, *round) {
 	r := &round{
 		done: make(chan struct{}), term: 5, missing: 2,
@@ -22,7 +22,7 @@ func newRound() (*peers, *round) {
 	return &peers{running: r}, r
 }
 
-// ended says whether a round is over, and how.
+// ended reports whether a round has ended, and with which error.
 func (r *round) ended() (bool, error) {
 	select {
 	case <-r.done:
@@ -32,27 +32,27 @@ func (r *round) ended() (bool, error) {
 	}
 }
 
-// A majority of answers from the same or an older term confirms a round.
+// A round confirms the leader when a majority has responded with the same or an older term.
 func TestRound_Majority(t *testing.T) {
 	p, r := newRound()
 	p.countLocked(r, "n2", hello(5))
 	if over, _ := r.ended(); over {
-		t.Fatal("one answer of two ended the round")
+		t.Fatal("the round ended after one response, want it to need two")
 	}
 	p.countLocked(r, "n4", hello(3))
 	if over, err := r.ended(); !over || err != nil {
-		t.Errorf("over: %v, %v, want confirmed", over, err)
+		t.Errorf("after two responses the round has ended: %v, with the error %v; want a confirmation", over, err)
 	}
 	if p.running != nil {
-		t.Error("it is still under way")
+		t.Error("the round is still registered as running")
 	}
-	p.countLocked(r, "n5", hello(9)) // late, and of no concern to anybody
+	p.countLocked(r, "n5", hello(9)) // This response arrives after the round has ended.
 	if _, err := r.ended(); err != nil {
-		t.Errorf("a late answer changed it to %v", err)
+		t.Errorf("a late response changed the result to %v", err)
 	}
 }
 
-// One answer from a newer term is enough to refuse.
+// A single response with a newer term makes the round fail.
 func TestRound_NewerTerm(t *testing.T) {
 	p, r := newRound()
 	p.countLocked(r, "n2", hello(5))
@@ -60,11 +60,12 @@ func TestRound_NewerTerm(t *testing.T) {
 	over, err := r.ended()
 	var unavailable *Unavailable
 	if !over || !errors.As(err, &unavailable) || unavailable.Reason != NoLeader {
-		t.Errorf("over: %v, %v, want refused", over, err)
+		t.Errorf("the round has ended: %v, with the error %v; want no_leader", over, err)
 	}
 }
 
-// An answer counts once, only a voter's counts, and only if Raft runs there.
+// A round ignores duplicate responses, responses from nodes that are not voters, and responses from
+// nodes that have not started Raft.
 func TestRound_WhatDoesNotCount(t *testing.T) {
 	p, r := newRound()
 	p.countLocked(r, "n2", hello(5))
@@ -73,17 +74,16 @@ func TestRound_WhatDoesNotCount(t *testing.T) {
 	p.countLocked(r, "stranger", hello(6))
 	p.countLocked(r, "n3", transport.Hello{})
 	if over, err := r.ended(); over {
-		t.Errorf("the round ended with one answer: %v", err)
+		t.Errorf("the round ended with the error %v after only one valid response", err)
 	}
-	p.countLocked(r, "n3", hello(5)) // it runs now
+	p.countLocked(r, "n3", hello(5)) // n3 has now started Raft.
 	if over, err := r.ended(); !over || err != nil {
-		t.Errorf("over: %v, %v, want confirmed", over, err)
+		t.Errorf("after two valid responses the round has ended: %v, with the error %v; want a confirmation", over, err)
 	}
 }
 
-// An answer to a question of an older round counts for nothing in the one under
-// way.
-func TestRound_AnswerForAnOlderRound(t *testing.T) {
+// A response to a probe of an earlier round does not count in the current round.
+func TestRound_IgnoresResponseForAnOlderRound(t *testing.T) {
 	p, old := newRound()
 	_, now := newRound()
 	p.running = now
@@ -92,6 +92,6 @@ func TestRound_AnswerForAnOlderRound(t *testing.T) {
 		p.countLocked(old, raft.ServerID(id), hello(6))
 	}
 	if over, err := now.ended(); over || now.missing != 2 {
-		t.Errorf("over: %v, %v, %d answers missing, want nothing changed", over, err, now.missing)
+		t.Errorf("the current round has ended: %v, with the error %v and %d responses missing; want it unchanged", over, err, now.missing)
 	}
 }

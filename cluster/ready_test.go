@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A node has caught up when its state machine has, not when Raft has handed the entries
-// over. Entries of Raft's own, and what is in a snapshot, are not waited for.
+// A node has caught up only when its state machine has applied all commands up to an index. Raft's
+// internal entries and entries that a snapshot covers need not be applied.
 func TestIsApplied(t *testing.T) {
 	log := raft.NewInmemStore()
 	for i, kind := range []raft.LogType{raft.LogCommand, raft.LogCommand, raft.LogNoop, raft.LogCommand, raft.LogConfiguration, raft.LogNoop} {
@@ -19,7 +19,7 @@ func TestIsApplied(t *testing.T) {
 		index, applied uint64
 		want           bool
 	}{
-		{10, 8, true}, // 9 and 10 are of Raft's own
+		{10, 8, true}, // 9 and 10 are Raft's internal entries
 		{10, 7, false},
 		{10, 5, false},
 		{8, 8, true},
@@ -30,7 +30,7 @@ func TestIsApplied(t *testing.T) {
 		{4, 2, true}, // 3 and 4 are in a snapshot
 	} {
 		if got := isApplied(test.index, test.applied, log); got != test.want {
-			t.Errorf("a machine at %d has applied all up to %d: %v, want %v", test.applied, test.index, got, test.want)
+			t.Errorf("with the state machine at index %d, isApplied(%d) = %v, want %v", test.applied, test.index, got, test.want)
 		}
 	}
 }

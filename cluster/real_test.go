@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// realTime starts a stopwatch that, in a bubble too, counts real seconds.
+// realTime starts a stopwatch that measures real time, even inside a synctest bubble.
 func realTime() func() time.Duration {
 	now := func() time.Duration {
 		var tv syscall.Timeval

@@ -25,7 +25,7 @@ func TestNode_ReclaimToken_GoesAheadOfQueueAndLockDelay(t *testing.T) {
 		first.LockDelay = time.Minute
 		old := mustAcquire(t, n, first)
 		b := wait(n, waitFor("l", "b", time.Hour, time.Minute))
-		defer b.hangUp()
+		defer b.disconnect()
 
 		out, err := n.Acquire(ctx, reclaim("l", "a", "2", old.Token))
 		if err != nil || out.Result.Ended.Token != old.Token || out.Result.Ended.How != lease.Reclaimed {
@@ -49,14 +49,15 @@ func TestNode_ReclaimToken_OtherwiseAnOrdinaryAcquire(t *testing.T) {
 		}
 		patient := reclaim("l", "a", "3", g.Token-1)
 		patient.Wait = time.Minute
-		defer wait(n, patient).hangUp()
+		defer wait(n, patient).disconnect()
 		if q := queueOf(n, "l"); !slices.Equal(q, []string{"a"}) || token(n, "l") != g.Token {
 			t.Errorf("the queue is %v and token %d is live, want a in the queue behind token %d", q, token(n, "l"), g.Token)
 		}
 	})
 }
 
-// A copy of a reclaim may arrive after the table has forgotten the request.
+// A delayed duplicate of a reclaim may arrive after the table has forgotten its request ID. It must
+// not replace the holder's newer grant.
 func TestNode_ReclaimToken_LateCopyLeavesSuccessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(t, 1, clustertest.Options{}).Leader()
@@ -71,7 +72,8 @@ func TestNode_ReclaimToken_LateCopyLeavesSuccessor(t *testing.T) {
 	})
 }
 
-// The token is compared with the state just before the entry, not just before its batch.
+// A reclaim's token is compared with the state just before its own entry, not with the state before
+// its batch.
 func TestNode_ReclaimToken_SeesEarlierEntriesOfItsBatch(t *testing.T) {
 	for name, endGrant := range map[string]func(token uint64) lease.Command{
 		"reclaim": func(token uint64) lease.Command { return reclaim("l", "a", "2", token) },
@@ -82,10 +84,10 @@ func TestNode_ReclaimToken_SeesEarlierEntriesOfItsBatch(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := clustertest.New(t, 3, clustertest.Options{}).Leader()
 				old := mustAcquire(t, n, acquire("l", "a", "1", time.Hour))
-				defer wait(n, waitFor("l", "a", time.Hour, time.Minute)).hangUp() // the same holder is next
+				defer wait(n, waitFor("l", "a", time.Hour, time.Minute)).disconnect() // the same holder is next
 				results, err := n.Batch(ctx, []lease.Command{endGrant(old.Token), reclaim("l", "a", "3", old.Token)})
 				if err != nil || results[0].Err != nil {
-					t.Fatalf("got %+v, %v", results, err)
+					t.Fatalf("the batch returned %+v, %v; want its first command to succeed", results, err)
 				}
 				successor := results[0].Result.Lease.Grant.Token
 				if !errors.Is(results[1].Err, lease.ErrHeld) || token(n, "l") != successor {
@@ -96,7 +98,9 @@ func TestNode_ReclaimToken_SeesEarlierEntriesOfItsBatch(t *testing.T) {
 	}
 }
 
-// Each reclaim follows another request for its lease, so it could need a commit of its own.
+// Each reclaim in the batch follows another request for the same lease. If the leader committed that
+// request before checking each reclaim, the batch would need 128 commits, and a concurrent renewal
+// would time out.
 func TestReclaim_ManyInOneBatch_DoNotDelayOtherWrites(t *testing.T) {
 	for _, isCurrent := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -30,13 +30,14 @@ func floodAcquire(i int) lease.Acquire {
 // requestFlood sends 10,000 requests per second, and counts their results.
 type requestFlood struct{ served, refused, failed atomic.Int64 }
 
-// run floods for the given time, and calls beside every 100 ms. It returns when every call has.
-func (f *requestFlood) run(d time.Duration, request func(i int) error, beside func()) {
+// run sends requests for the duration d, and also calls periodic every 100 ms. It returns when all
+// calls have returned.
+func (f *requestFlood) run(d time.Duration, request func(i int) error, periodic func()) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for i := range int(d / (100 * time.Microsecond)) {
 		if i%1000 == 0 {
-			calls.Go(beside)
+			calls.Go(periodic)
 		}
 		if i%100 == 0 {
 			time.Sleep(10 * time.Millisecond)
@@ -103,7 +104,7 @@ func TestOverload_RenewalsAndExpiriesContinueAtTwiceTheCapacity(t *testing.T) {
 					began := time.Now()
 					_, err := leader.Renew(ctx, lease.Renew{Name: "live", Holder: "h", Token: live.Result.Entry.Index})
 					if took := time.Since(began); err != nil || took > 1500*time.Millisecond {
-						t.Errorf("a renewal took %v and returned %v", took, err)
+						t.Errorf("a renewal took %v and returned %v, want success within 1.5s", took, err)
 					}
 				})
 
@@ -127,7 +128,7 @@ func TestOverload_AShortBurstIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		leader := c.Leader()
-		slowDisks(c, slowFlush, c.Running()...) // One slow write must not spoil a later burst.
+		slowDisks(c, slowFlush, c.Running()...) // One slow write must not make the leader refuse a later burst.
 		if _, err := leader.Acquire(t.Context(), floodAcquire(-1)); err != nil {
 			t.Fatal(err)
 		}

@@ -30,8 +30,9 @@ func mustWrite(t *testing.T, n *cluster.Node, c lease.Write) lease.Result {
 	return out.Result
 }
 
-// A holder that was replaced cannot write any more, neither by its token alone
-// nor with its lease; what it wrote before stays until its successor writes.
+// A former holder cannot write to a register. A write that names its lease as a guard is refused as
+// soon as the grant has ended. A write with only a token is refused once the next holder has
+// written.
 func TestNode_Write_RefusesTheReplacedHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -40,11 +41,11 @@ func TestNode_Write_RefusesTheReplacedHolder(t *testing.T) {
 		mustWrite(t, n, write("config", "by old", old.Token, "jobs/a"))
 		mustRelease(t, n, "jobs/a", old)
 
-		// Nobody has written since: only the guard knows better.
+		// The register has seen no higher token yet, so only the guard can refuse this write.
 		_, err := n.Write(ctx, write("config", "too late", old.Token, "jobs/a"))
 		var refused *cluster.Refusal
 		if !errors.Is(err, lease.ErrNotLive) || !errors.As(err, &refused) {
-			t.Fatalf("a write guarded by a lease that was released: %v", err)
+			t.Fatalf("a write guarded by a released lease returned %v, want ErrNotLive", err)
 		}
 		if ended := refused.Result.Ended; ended == nil || ended.Token != old.Token || ended.How != lease.Released {
 			t.Errorf("the refusal names %+v, want the end of token %d", ended, old.Token)
@@ -53,13 +54,13 @@ func TestNode_Write_RefusesTheReplacedHolder(t *testing.T) {
 		next := mustAcquire(t, n, acquire("jobs/a", "next", "1", time.Minute))
 		mustWrite(t, n, write("config", "by next", next.Token, ""))
 		if _, err = n.Write(ctx, write("config", "too late", old.Token, "")); !errors.Is(err, lease.ErrStaleToken) {
-			t.Errorf("a write with an older token: %v", err)
+			t.Errorf("a write with an older token returned %v, want ErrStaleToken", err)
 		}
-		mustWrite(t, n, write("config", "by nobody", 0, "")) // the mistake that fencing cannot mend
+		mustWrite(t, n, write("config", "by nobody", 0, "")) // Fencing does not check a write without a token.
 
 		reg, read, err := n.Register(ctx, "config", cluster.Linearizable)
 		if err != nil || reg == nil {
-			t.Fatal(reg, err)
+			t.Fatalf("reading the register returned %v, %v", reg, err)
 		}
 		var verdicts []lease.Verdict
 		for _, w := range reg.Writes {
@@ -67,10 +68,10 @@ func TestNode_Write_RefusesTheReplacedHolder(t *testing.T) {
 		}
 		want := []lease.Verdict{lease.Accepted, lease.NotLive, lease.Accepted, lease.StaleToken, lease.Accepted}
 		if reg.Value != "by nobody" || reg.HighestToken != next.Token || reg.Accepted != 3 || reg.Refused != 2 || !slices.Equal(verdicts, want) {
-			t.Errorf("%+v", reg)
+			t.Errorf("the register is %+v, want the last value, token %d and the verdicts %v", reg, next.Token, want)
 		}
 		if read.Index < reg.Writes[4].Index || read.ClusterID == "" {
-			t.Errorf("read %+v before the write at %d", read, reg.Writes[4].Index)
+			t.Errorf("the read is %+v, want a cluster ID and an index of at least %d", read, reg.Writes[4].Index)
 		}
 		if got := n.Status().Registers; got != 1 {
 			t.Errorf("the status counts %d registers, want 1", got)
@@ -78,20 +79,20 @@ func TestNode_Write_RefusesTheReplacedHolder(t *testing.T) {
 	})
 }
 
-// A register outlives the leader that wrote it, and a follower shows it when it
-// may be stale.
+// A register and its highest token survive a failover. A follower redirects writes and linearizable
+// reads, but serves stale reads.
 func TestNode_Register_AfterFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		first := c.Leader()
 		mustWrite(t, first, write("config", "v", 3, ""))
 		if reg, _, err := first.Register(ctx, "never/written", cluster.Linearizable); reg != nil || err != nil {
-			t.Errorf("one that was never written to: %+v, %v", reg, err)
+			t.Errorf("reading a register that was never written returned %+v, %v; want nil and no error", reg, err)
 		}
 		c.Crash(first.ID())
 		second := c.Leader()
 		if _, err := second.Write(ctx, write("config", "w", 2, "")); !errors.Is(err, lease.ErrStaleToken) {
-			t.Errorf("an older token at the next leader: %v", err)
+			t.Errorf("a write with an older token at the new leader returned %v, want ErrStaleToken", err)
 		}
 		c.Start(first.ID())
 		follower := c.Follower()
@@ -105,7 +106,7 @@ func TestNode_Register_AfterFailover(t *testing.T) {
 			},
 		} {
 			if err := call(); !isNotLeader(err) {
-				t.Errorf("at a follower: %v", err)
+				t.Errorf("a follower returned %v, want NotLeader", err)
 			}
 		}
 		c.Until("the follower has the register", func() bool {
@@ -115,8 +116,8 @@ func TestNode_Register_AfterFailover(t *testing.T) {
 	})
 }
 
-// Without a majority nothing is written, and the answer says so or that nobody
-// knows.
+// A write at an isolated leader has an unknown outcome. Once the node has noticed that it lacks a
+// quorum, it refuses writes.
 func TestNode_Write_WithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -125,20 +126,20 @@ func TestNode_Write_WithoutQuorum(t *testing.T) {
 		c.Isolate(n.ID())
 		begun := time.Now()
 		if _, err := n.Write(ctx, write("config", "w", 2, "")); !isUnknown(err) {
-			t.Errorf("a leader that is cut off: %v, want unknown", err)
+			t.Errorf("a write at the isolated leader returned %v, want an unknown outcome", err)
 		}
 		if took := time.Since(begun); took > 2*time.Second {
-			t.Errorf("it took %v to say so", took)
+			t.Errorf("the write took %v, want at most 2s", took)
 		}
-		c.Until("it says that it has no quorum", func() bool {
+		c.Until("the node reports that it has no quorum", func() bool {
 			_, err := n.Write(ctx, write("config", "w", 3, ""))
 			return isUnavailable(err, cluster.NoQuorum)
 		})
 	})
 }
 
-// Registers stay for good, so there is a bound to them. It is met before anything
-// gets into the log, by new names only.
+// Registers are never deleted, so their number is limited. A write that would exceed the limit is
+// refused without a log entry. Existing registers can still be written.
 func TestNode_Write_TooManyRegisters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.MaxRegisters = 3 }})
@@ -149,14 +150,14 @@ func TestNode_Write_TooManyRegisters(t *testing.T) {
 		last := n.Status().LastIndex
 		var limit *cluster.LimitError
 		if _, err := n.Write(ctx, write("r/3", "v", 3, "")); !errors.As(err, &limit) || limit.Code != cluster.TooManyRegisters {
-			t.Errorf("a fourth register: %v", err)
+			t.Errorf("writing a fourth register returned %v, want too_many_registers", err)
 		}
 		if now := n.Status().LastIndex; now != last {
-			t.Errorf("the log went from %d to %d", last, now)
+			t.Errorf("the refused write extended the log from index %d to %d", last, now)
 		}
 		mustWrite(t, n, write("r/2", "w", 3, ""))
 		if _, err := n.Write(ctx, write("r/2", "w", 2, "")); !errors.Is(err, lease.ErrStaleToken) {
-			t.Errorf("an old register: %v", err)
+			t.Errorf("a stale write to an existing register returned %v, want ErrStaleToken", err)
 		}
 	})
 }
@@ -184,7 +185,8 @@ func TestNode_Write_RefusedFirstWriteCreatesNoRegister(t *testing.T) {
 	})
 }
 
-// What must not be in the log is refused before it is proposed, whoever calls.
+// The node itself validates writes and revokes before it proposes them, and does not rely on its
+// caller to do so.
 func TestNode_Write_RefusesWhatMustNotGetIntoTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
@@ -208,31 +210,31 @@ func TestNode_Write_RefusesWhatMustNotGetIntoTheLog(t *testing.T) {
 			}
 		}
 		if now := n.Status().LastIndex; now != last {
-			t.Errorf("the log went from %d to %d", last, now)
+			t.Errorf("invalid requests extended the log from index %d to %d", last, now)
 		}
 	})
 }
 
-// answered is a write that an entry accepted or refused.
-type answered struct {
+// writeResult is a write that was accepted or refused by the log entry at index.
+type writeResult struct {
 	lease.Write
 	index    uint64
 	accepted bool
 }
 
-// A register never accepts a token after a higher one, whatever becomes of the
-// leaders: many writers with random tokens, old and new, some guarded by a lease
-// that changes hands, while one leader after another crashes.
+// A register never accepts a token after it has accepted a higher token. Many clients write with
+// random old and new tokens while leaders crash repeatedly. Some writes are guarded by a lease that
+// is continually released and granted again.
 func TestRegister_NeverAcceptsAnOlderToken_ThroughFailovers(t *testing.T) {
 	writes, crashes := 4_000, 5
-	if !testing.Short() && !raceDetector { // it takes half a minute, with the detector several
+	if !testing.Short() && !raceDetector { // The full run takes half a minute, or several minutes with the race detector.
 		writes, crashes = 100_000, 25
 	}
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-			cfg.SnapshotThreshold = 1 << 40 // the whole log is looked at in the end
+			cfg.SnapshotThreshold = 1 << 40 // The final check needs the whole log.
 		}})
-		c.DelayAll(time.Millisecond) // so that a crash finds writes on their way
+		c.DelayAll(time.Millisecond) // so that writes are in flight at each crash
 		w := &registerWriters{left: int64(writes), registers: []string{"a", "b", "c"}}
 		w.leader.Store(c.Leader())
 		var writers sync.WaitGroup
@@ -252,7 +254,7 @@ func TestRegister_NeverAcceptsAnOlderToken_ThroughFailovers(t *testing.T) {
 		writers.Wait()
 		w.check(t, c.Leader())
 		if w.unknown == 0 {
-			t.Error("no outcome was unknown, so no crash came between")
+			t.Error("no write had an unknown outcome, so no crash interrupted a write")
 		}
 	})
 }
@@ -263,23 +265,23 @@ type registerWriters struct {
 	guard     atomic.Uint64 // latest token of the lease "guard"
 	left      int64         // writes that are still to be made
 
-	mu      sync.Mutex // guards what follows
-	answers []answered
+	mu      sync.Mutex // guards the fields below
+	results []writeResult
 	unknown int
 }
 
 func (w *registerWriters) run(random *rand.Rand) {
 	for atomic.AddInt64(&w.left, -1) >= 0 {
-		c := w.draw(random)
+		c := w.randomWrite(random)
 		for !w.try(c) {
-			time.Sleep(5 * time.Millisecond) // nothing happened
+			time.Sleep(5 * time.Millisecond) // The write had no effect, so retry it.
 		}
 	}
 }
 
-// draw makes up a write. Only tokens of the lease, its latest or an older one,
-// go to the register "a", or the guarded writes would all be stale.
-func (w *registerWriters) draw(random *rand.Rand) lease.Write {
+// randomWrite returns a random write. The register "a" receives no token above the latest token of
+// the lease "guard", because a higher token would make all guarded writes stale.
+func (w *registerWriters) randomWrite(random *rand.Rand) lease.Write {
 	latest := w.guard.Load()
 	c := write("a", fmt.Sprint(random.Uint64()), 0, "")
 	switch kind := random.IntN(10); {
@@ -302,9 +304,9 @@ func (w *registerWriters) try(c lease.Write) (settled bool) {
 	defer w.mu.Unlock()
 	switch {
 	case err == nil:
-		w.answers = append(w.answers, answered{c, out.Result.Entry.Index, true})
+		w.results = append(w.results, writeResult{c, out.Result.Entry.Index, true})
 	case errors.As(err, &refused):
-		w.answers = append(w.answers, answered{c, refused.Result.Entry.Index, false})
+		w.results = append(w.results, writeResult{c, refused.Result.Entry.Index, false})
 	case isUnknown(err):
 		w.unknown++
 	default:
@@ -313,7 +315,8 @@ func (w *registerWriters) try(c lease.Write) (settled bool) {
 	return true
 }
 
-// changeHands lets the lease "guard" go from one holder to the next.
+// changeHands repeatedly acquires and releases the lease "guard", so that its token keeps
+// increasing.
 func (w *registerWriters) changeHands() {
 	for i := 0; atomic.LoadInt64(&w.left) > 0; i++ {
 		n := w.leader.Load()
@@ -327,22 +330,22 @@ func (w *registerWriters) changeHands() {
 	}
 }
 
-// check goes through the whole log with a model of its own, and compares it with
-// what the writers were told.
+// check replays the whole log on an independent model of the registers, and compares the model's
+// verdicts with the responses that the writers received.
 func (w *registerWriters) check(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	told := make(map[uint64]answered)
-	for _, a := range w.answers {
-		if other, twice := told[a.index]; twice {
-			t.Fatalf("entry %d answered both %+v and %+v", a.index, a, other)
+	reported := make(map[uint64]writeResult)
+	for _, a := range w.results {
+		if other, twice := reported[a.index]; twice {
+			t.Fatalf("two writes report the same entry %d: %+v and %+v", a.index, a, other)
 		}
-		told[a.index] = a
+		reported[a.index] = a
 	}
 	highest := make(map[string]uint64)
 	live := uint64(0) // token of the lease "guard"
 	var accepted, stale, notLive, terms int
 	term := uint64(0)
-	table := new(lease.Table) // only for who holds the lease
+	table := new(lease.Table) // used only to track the lease "guard"
 	for e := range entries(t, n) {
 		if e.Term != term {
 			term = e.Term
@@ -371,13 +374,13 @@ func (w *registerWriters) check(t *testing.T, n *cluster.Node) {
 			accepted++
 			highest[c.Register] = max(highest[c.Register], c.Token)
 		}
-		if a, known := told[e.Index]; known && (a.accepted != ok || a.Write != c) {
-			t.Fatalf("entry %d holds %+v and should be accepted: %v; the writer was told %+v", e.Index, c, ok, a)
+		if a, known := reported[e.Index]; known && (a.accepted != ok || a.Write != c) {
+			t.Fatalf("entry %d contains %+v and should be accepted: %v; but the writer received %+v", e.Index, c, ok, a)
 		}
-		delete(told, e.Index)
+		delete(reported, e.Index)
 	}
-	if len(told) > 0 {
-		t.Errorf("%d writes were answered and are not in the log", len(told))
+	if len(reported) > 0 {
+		t.Errorf("%d writes received a response but are not in the log", len(reported))
 	}
 	for _, name := range w.registers {
 		reg, _, err := n.Register(ctx, name, cluster.Linearizable)
@@ -387,7 +390,7 @@ func (w *registerWriters) check(t *testing.T, n *cluster.Node) {
 	}
 	t.Logf("%d writes accepted, %d refused as stale, %d as not live, %d unknown, in %d terms", accepted, stale, notLive, w.unknown, terms)
 	if accepted == 0 || stale == 0 || notLive == 0 {
-		t.Error("one of the verdicts was never given, so little is shown")
+		t.Error("one of the three verdicts never occurred, so the test covers too little")
 	}
 }
 
@@ -397,7 +400,7 @@ func entries(t *testing.T, n *cluster.Node) func(func(cluster.LogEntry) bool) {
 		for from := uint64(1); ; {
 			page, err := n.Log(from, 1000)
 			if err != nil || page.First > 1 {
-				t.Fatalf("the log from %d on: first %d, %v", from, page.First, err)
+				t.Fatalf("reading the log from index %d returned the first index %d and the error %v; want the whole log", from, page.First, err)
 			}
 			if len(page.Entries) == 0 {
 				return

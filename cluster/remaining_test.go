@@ -34,7 +34,7 @@ func TestNode_Remaining_IsZeroAfterTheExpiry(t *testing.T) {
 			t.Fatalf("the race did not happen: %+v", results)
 		}
 		if results[0].Remaining != 0 || refusal.Remaining != 0 || refusal.RetryAfter != expiry.ProposalRetry {
-			t.Errorf("the expired grant has %v left for alice and %v for bob, who is to retry after %v", results[0].Remaining, refusal.Remaining, refusal.RetryAfter)
+			t.Errorf("the expired grant has %v left for alice and %v for bob, with RetryAfter %v; want 0, 0 and %v", results[0].Remaining, refusal.Remaining, refusal.RetryAfter, expiry.ProposalRetry)
 		}
 	})
 }

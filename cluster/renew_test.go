@@ -12,8 +12,8 @@ import (
 	"leasehold/lease"
 )
 
-// Many leases of one holder are kept alive by one entry for all of them, through
-// a change of leader; one that is over is refused by itself.
+// RenewMany renews many leases of one holder with a single log entry, also after a failover. The
+// renewal of an ended grant is refused without affecting the others.
 func TestNode_RenewMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -37,16 +37,16 @@ func TestNode_RenewMany(t *testing.T) {
 				t.Fatal(err)
 			}
 			if entry.Index != before+1 || len(each) != len(many.Renewals) {
-				t.Fatalf("%d renewals came to %d results at index %d after %d", len(many.Renewals), len(each), entry.Index, before)
+				t.Fatalf("%d renewals returned %d results at index %d; want one result each, in the entry after %d", len(many.Renewals), len(each), entry.Index, before)
 			}
 			for i, one := range each {
 				if i == 7 {
 					var refusal *cluster.Refusal
 					if !errors.As(one.Err, &refusal) || !errors.Is(one.Err, lease.ErrLost) {
-						t.Fatalf("the one that was released: got %v", one.Err)
+						t.Fatalf("renewing the released lease returned %v, want ErrLost", one.Err)
 					}
 				} else if one.Err != nil || one.Result.Lease.Grant.Renewal != entry.Index || one.Remaining != 5*time.Second {
-					t.Fatalf("%s: got %v, renewed at %d, %v left", one.Result.Name, one.Err, one.Result.Lease.Grant.Renewal, one.Remaining)
+					t.Fatalf("renewing %s returned %v, with the renewal at index %d and %v left; want this entry and the full TTL", one.Result.Name, one.Err, one.Result.Lease.Grant.Renewal, one.Remaining)
 				}
 			}
 		}
@@ -57,8 +57,7 @@ func TestNode_RenewMany(t *testing.T) {
 	})
 }
 
-// Renewals in a batch that is in flight when their deadlines pass are in time, as
-// single ones are.
+// Like a single renewal, a RenewMany succeeds if it is still in flight when the deadlines pass.
 func TestNode_RenewMany_InFlightAtTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -77,7 +76,7 @@ func TestNode_RenewMany_InFlightAtTheDeadline(t *testing.T) {
 		}
 		for _, one := range each {
 			if one.Err != nil {
-				t.Errorf("%s: %v", one.Result.Name, one.Err)
+				t.Errorf("renewing %s failed: %v", one.Result.Name, one.Err)
 			}
 		}
 	})

@@ -11,8 +11,9 @@ import (
 	"leasehold/lease"
 )
 
-// Raft pauses between large entries until the state machine has applied an earlier one. If a snapshot
-// covers that entry, there is nothing to wait for.
+// To limit memory use during a replay, the node pauses Raft's reading of large entries until the
+// state machine has applied an earlier entry. It must not wait for an entry that a snapshot already
+// covers.
 func TestReplay_DoesNotWaitForEntriesOfTheSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})

@@ -21,28 +21,29 @@ import (
 	"leasehold/transport"
 )
 
-// past is a cluster with several lives: it is lost and restored again and again, from any of
-// its backups.
-type past struct {
+// restoreModel simulates a cluster that is repeatedly lost and restored from any of its backups. It
+// applies commands directly to a lease table, and checks that tokens always increase.
+type restoreModel struct {
 	t       *testing.T
 	r       *rand.Rand
-	now     int64 // microseconds since 1970, by a clock that is right
+	now     int64 // correct wall-clock time, in microseconds since 1970
 	table   *lease.Table
 	at      lease.Entry
 	backups [][]byte
 
-	highest uint64 // token ever granted, in any life
+	highest uint64 // highest token ever granted, across all restores
 	grants  int
 }
 
-func newPast(t *testing.T, seed uint64) *past {
-	p := &past{t: t, r: rand.New(rand.NewPCG(seed, 1)), now: 1_797_000_000_000_000, table: new(lease.Table), at: lease.Entry{Term: 2}}
+func newRestoreModel(t *testing.T, seed uint64) *restoreModel {
+	p := &restoreModel{t: t, r: rand.New(rand.NewPCG(seed, 1)), now: 1_797_000_000_000_000, table: new(lease.Table), at: lease.Entry{Term: 2}}
 	p.apply(lease.Lead{Node: "n1", Address: "h:1", ClusterID: "c1"})
 	return p
 }
 
-// apply applies a command, as fast as no cluster can.
-func (p *past) apply(c lease.Command) {
+// apply applies a command and advances the clock by one microsecond. That is faster than any real
+// cluster, and so is the worst case for a restore, which derives its first index from the clock.
+func (p *restoreModel) apply(c lease.Command) {
 	p.t.Helper()
 	p.now++
 	p.at.Index++
@@ -52,13 +53,13 @@ func (p *past) apply(c lease.Command) {
 		return
 	}
 	if p.at.Index <= p.highest {
-		p.t.Fatalf("token %d is granted, after %d was", p.at.Index, p.highest)
+		p.t.Fatalf("token %d was granted after token %d", p.at.Index, p.highest)
 	}
 	p.highest = p.at.Index
 	p.grants++
 }
 
-func (p *past) live(commands int) {
+func (p *restoreModel) applyRandom(commands int) {
 	p.t.Helper()
 	for range commands {
 		name := fmt.Sprint("jobs/", p.r.IntN(4))
@@ -81,7 +82,7 @@ func (p *past) live(commands int) {
 	}
 }
 
-func (p *past) backUp() {
+func (p *restoreModel) backUp() {
 	var file bytes.Buffer
 	if err := fsm.WriteSnapshot(&file, p.table.Snapshot()); err != nil {
 		p.t.Fatal(err)
@@ -89,8 +90,8 @@ func (p *past) backUp() {
 	p.backups = append(p.backups, file.Bytes())
 }
 
-// restore begins a new life with any backup.
-func (p *past) restore() {
+// restore replaces the state with a randomly chosen backup.
+func (p *restoreModel) restore() {
 	p.t.Helper()
 	backup := p.backups[p.r.IntN(len(p.backups))]
 	state, err := cluster.ReadBackup(bytes.NewReader(backup))
@@ -105,57 +106,58 @@ func (p *past) restore() {
 	p.at = cluster.StartAnew(state, cluster.Peer{ID: "n1", Address: "h:1"}, lease.Entry{Index: after, Term: before.Applied.Term + 1, At: p.now / 1000})
 	p.now += int64(p.at.Index - after)
 	p.table = state
-	p.checkBeginning(before)
+	p.checkRestoredState(before)
 }
 
-// checkBeginning checks that nobody holds or awaits a lease, that the holders of before are
-// told why, and that registers have their values and refuse all old tokens.
-func (p *past) checkBeginning(before *lease.Snapshot) {
+// checkRestoredState checks that no lease has a holder or a waiter, that each grant in the backup
+// has ended with the restore as its reason, and that registers keep their values and refuse all old
+// tokens.
+func (p *restoreModel) checkRestoredState(before *lease.Snapshot) {
 	p.t.Helper()
 	if p.table.Waiters() != 0 || p.table.ClusterID() != "c1" {
-		p.t.Fatalf("%d waiters, cluster %q", p.table.Waiters(), p.table.ClusterID())
+		p.t.Fatalf("the restored state has %d waiters and the cluster ID %q, want 0 and c1", p.table.Waiters(), p.table.ClusterID())
 	}
 	for l := range before.All() {
 		if now := p.table.Get(l.Name); now.State() == lease.Held {
-			p.t.Fatalf("%s is held by token %d", l.Name, now.Grant.Token)
+			p.t.Fatalf("%s is still held with token %d after the restore", l.Name, now.Grant.Token)
 		}
 		if last := p.table.LastEnded(l.Name); l.Grant != nil && (last.Token != l.Grant.Token || !strings.HasPrefix(last.Reason, "restored from the backup of ")) {
-			p.t.Fatalf("%s: its last grant, %d, ended so: %+v", l.Name, l.Grant.Token, last)
+			p.t.Fatalf("%s: want token %d to be ended by the restore, but the last ended grant is %+v", l.Name, l.Grant.Token, last)
 		}
 	}
 	for was := range before.AllRegisters() {
 		if r := p.table.Register(was.Name); r.Value != was.Value || r.HighestToken <= p.highest {
-			p.t.Fatalf("register %s has %q and token %d, had %q; token %d was granted", r.Name, r.Value, r.HighestToken, was.Value, p.highest)
+			p.t.Fatalf("register %s has the value %q and the highest token %d; want %q and a token above %d", r.Name, r.Value, r.HighestToken, was.Value, p.highest)
 		}
 	}
 }
 
-// However often a cluster is lost, and whichever backup it is restored from: no token is
-// granted twice, and each is greater than all before it.
+// Every token is greater than all earlier tokens, however often a cluster is restored and whichever
+// backup is used.
 func TestRestore_TokensNeverComeAgain(t *testing.T) {
 	seeds := uint64(20)
 	if testing.Short() {
 		seeds = 5
 	}
 	for seed := range seeds {
-		p := newPast(t, seed)
+		p := newRestoreModel(t, seed)
 		p.backUp()
 		for range 20 {
-			p.live(p.r.IntN(200))
+			p.applyRandom(p.r.IntN(200))
 			if p.r.IntN(2) == 0 {
 				p.backUp()
-				p.live(p.r.IntN(200))
+				p.applyRandom(p.r.IntN(200))
 			}
 			p.restore()
 		}
 		if p.grants < 300 {
-			t.Errorf("seed %d: %d grants show little", seed, p.grants)
+			t.Errorf("seed %d: only %d grants were made, want at least 300", seed, p.grants)
 		}
 	}
 }
 
-// A backup from the future shows that a clock was wrong. Then a person has to say what no
-// token has reached.
+// The log of a restored cluster continues after the current time in microseconds. A backup from the
+// future shows that a clock was wrong, and the operator must then supply an index above all tokens.
 func TestContinueAfter(t *testing.T) {
 	now := time.UnixMicro(1_797_000_000_000_000)
 	clock := uint64(now.UnixMicro())
@@ -163,17 +165,17 @@ func TestContinueAfter(t *testing.T) {
 		name  string
 		last  lease.Entry
 		above uint64
-		want  uint64 // or
+		want  uint64 // 0 if an error is expected
 		err   string
 	}{
 		{"a cluster that was never restored", lease.Entry{Index: 4711, At: now.UnixMilli() - 1}, 0, clock, ""},
-		{"one that was", lease.Entry{Index: clock - 1, At: now.UnixMilli()}, 0, clock, ""},
-		{"its time is in the future", lease.Entry{Index: 4711, At: now.UnixMilli() + 1}, 0, 0, "one of the clocks was wrong; pass --above"},
-		{"its index is", lease.Entry{Index: clock + 1, At: now.UnixMilli()}, 0, 0, "one of the clocks was wrong; pass --above"},
-		{"a person knows better", lease.Entry{Index: clock + 1, At: now.UnixMilli() + 1}, clock + 2, clock + 2, ""},
-		{"a person knows less", lease.Entry{Index: clock + 1, At: now.UnixMilli()}, clock, 0, "the backup ends at index"},
-		{"a person knows less than the clock", lease.Entry{Index: 4711, At: now.UnixMilli() + 1}, 5000, clock, ""},
-		{"beyond floating point", lease.Entry{Index: 4711, At: now.UnixMilli()}, 1 << 53, 0, "floating point"},
+		{"a cluster that was restored before", lease.Entry{Index: clock - 1, At: now.UnixMilli()}, 0, clock, ""},
+		{"the backup's time is in the future", lease.Entry{Index: 4711, At: now.UnixMilli() + 1}, 0, 0, "one of the clocks was wrong; pass --above"},
+		{"the backup's index is in the future", lease.Entry{Index: clock + 1, At: now.UnixMilli()}, 0, 0, "one of the clocks was wrong; pass --above"},
+		{"--above exceeds the backup's index", lease.Entry{Index: clock + 1, At: now.UnixMilli() + 1}, clock + 2, clock + 2, ""},
+		{"--above is below the backup's index", lease.Entry{Index: clock + 1, At: now.UnixMilli()}, clock, 0, "the backup ends at index"},
+		{"--above is below the clock", lease.Entry{Index: 4711, At: now.UnixMilli() + 1}, 5000, clock, ""},
+		{"--above is too large for floating point", lease.Entry{Index: 4711, At: now.UnixMilli()}, 1 << 53, 0, "floating point"},
 	} {
 		got, err := cluster.ContinueAfter(tt.last, now, tt.above)
 		if got != tt.want || (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
@@ -182,10 +184,10 @@ func TestContinueAfter(t *testing.T) {
 	}
 }
 
-// Revoked grants hand their leases to no waiter, also if there are more than the state
-// remembers the ends of.
-func TestRestart_ManyLeases(t *testing.T) {
-	p := newPast(t, 0)
+// A restore revokes all grants without passing any lease to a waiter. The result is a valid
+// snapshot, even if more grants end than the table can remember.
+func TestRestore_ManyLeases_GrantsNothingToWaiters(t *testing.T) {
+	p := newRestoreModel(t, 0)
 	for i := range 2 * lease.EndedKept {
 		for _, holder := range []string{"a", "b"} {
 			p.apply(lease.Acquire{Name: fmt.Sprint("jobs/", i), Holder: holder, RequestID: "r", TTL: time.Second, Wait: time.Second})
@@ -199,14 +201,14 @@ func TestRestart_ManyLeases(t *testing.T) {
 	}
 	cluster.StartAnew(state, cluster.Peer{ID: "n1", Address: "h:1"}, lease.Entry{Index: uint64(p.now), Term: 3, At: p.now / 1000})
 	if state.Len() != 0 || state.Waiters() != 0 || len(slices.Collect(state.Ended())) != lease.EndedKept {
-		t.Errorf("%d leases, %d waiters", state.Len(), state.Waiters())
+		t.Errorf("the restored state has %d leases and %d waiters; want none, and %d remembered grants", state.Len(), state.Waiters(), lease.EndedKept)
 	}
 	var again bytes.Buffer
 	if err := fsm.WriteSnapshot(&again, state.Snapshot()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := cluster.ReadBackup(&again); err != nil {
-		t.Error(err)
+		t.Errorf("the restored state is not a valid backup: %v", err)
 	}
 }
 
@@ -230,8 +232,9 @@ func backupOf(t *testing.T, n *cluster.Node) func() *lease.Table {
 	}
 }
 
-// Nodes of the old life that still run, even a majority of them, stop when they reach the restored
-// cluster. Their entries never reach that cluster, although a new node has the address of an old one.
+// Nodes from before a restore that are still running stop when they reach the restored cluster, even
+// if they are a majority. Their entries never enter that cluster, although a new node has the
+// address of an old node.
 func TestRestore_OldNodesStayApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		folder := &cluster.Folder{Logger: hclog.NewNullLogger()}
@@ -245,7 +248,7 @@ func TestRestore_OldNodesStayApart(t *testing.T) {
 			}
 		}})
 		held := mustAcquire(t, c.Leader(), acquire("a", "h", "1", time.Hour))
-		c.Until("n1 has it", func() bool { return token(c.Node("n1"), "a") == held.Token })
+		c.Until("n1 has the grant", func() bool { return token(c.Node("n1"), "a") == held.Token })
 		backup := backupOf(t, c.Node("n1"))
 		c.Crash("n1")
 		c.Crash("n2")
@@ -259,14 +262,14 @@ func TestRestore_OldNodesStayApart(t *testing.T) {
 		}
 		folder.Path = path
 		c.Wipe("n2")
-		for _, id := range old { // The restored node gives way to them until it has a second member.
+		for _, id := range old { // While the restored node is the only member, it would stop if they reached it.
 			c.Isolate(id)
 		}
 		n1, n2 := c.Start("n1"), c.Start("n2")
 		c.Until("n2 has joined", func() bool { return suffrages(n1) == "n1 voter, n2 nonvoter" })
 		c.Heal()
 		for _, id := range old {
-			if err := failure(t, c.Node(id)); !asError(err, new(*cluster.ConflictError)) {
+			if err := awaitFailure(t, c.Node(id)); !asError(err, new(*cluster.ConflictError)) {
 				t.Errorf("%s stops with %v, want a conflict", id, err)
 			}
 		}
@@ -279,23 +282,25 @@ func TestRestore_OldNodesStayApart(t *testing.T) {
 			return a.AppliedIndex == b.AppliedIndex && a.StateHash == b.StateHash
 		})
 		if got := suffrages(n1); got != "n1 voter, n2 nonvoter" || token(n2, "a") != 0 {
-			t.Errorf("the members are %s, and a has token %d", got, token(n2, "a"))
+			t.Errorf("the members are %s, and the lease a has token %d; want only n1 and n2, and a free lease", got, token(n2, "a"))
 		}
-		for _, id := range old { // what is checked at the end is for one cluster
+		for _, id := range old { // The final checks assume that all running nodes form one cluster.
 			c.Close(id)
 		}
 	})
 }
 
-// A node of the first release does not look whom it connects to, so it is refused.
+// A node of the first release does not check whether its peer belongs to the same life of the
+// cluster, that is, to the same restore (see life.go). So the node that accepts the connection must
+// check.
 func TestNode_RefusesAnotherLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
 		n1 := c.Leader()
-		for folder, refused := range map[string]bool{c.Disk("n1").Identity().Incarnation: false, "another": true} {
+		for incarnation, refused := range map[string]bool{c.Disk("n1").Identity().Incarnation: false, "another": true} {
 			from := transport.Hello{
 				ID: "n9", Address: "n9:8000", Incarnation: "x", ClusterID: n1.Status().ClusterID, Formed: true,
-				Founders: map[string]string{"n1": folder, "n9": "x"},
+				Founders: map[string]string{"n1": incarnation, "n9": "x"},
 			}
 			node, err := transport.Open(transport.Config{
 				Address: from.Address, Network: c.Net.Host(from.Address),
@@ -309,15 +314,15 @@ func TestNode_RefusesAnotherLife(t *testing.T) {
 				probe.Close()
 			}
 			if (err != nil) != refused || refused && !strings.Contains(err.Error(), "restored from a backup") {
-				t.Errorf("from a node that knows the folder %s of n1: %v", folder, err)
+				t.Errorf("a probe from a node that knows n1 as incarnation %s returned %v; want a refusal: %v", incarnation, err, refused)
 			}
 			node.Close()
 		}
 	})
 }
 
-// A node of an earlier version that still runs from before a restore takes the members of the
-// restored cluster for removed ones. They go on.
+// A node of an earlier version that is still running from before a restore tells the members of the
+// restored cluster that they have been removed. They must ignore that and keep running.
 func TestNode_RemovedFromAnotherLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -328,12 +333,12 @@ func TestNode_RemovedFromAnotherLife(t *testing.T) {
 			ID: "n3", Address: clustertest.AddressOf("n3"), Incarnation: "x", ClusterID: n1.Status().ClusterID, Formed: true,
 			Founders: map[string]string{"n1": "a", "n2": "b", "n3": "x"},
 		}
-		var asked atomic.Int64
+		var connections atomic.Int64
 		node, err := transport.Open(transport.Config{
 			Address: old.Address, Network: c.Net.Host(old.Address),
 			Self: func() transport.Hello { return old },
 			Admit: func(string, transport.Hello) error {
-				asked.Add(1)
+				connections.Add(1)
 				return &transport.Removed{Index: 1000}
 			},
 		})
@@ -342,13 +347,13 @@ func TestNode_RemovedFromAnotherLife(t *testing.T) {
 		}
 		defer node.Close()
 		time.Sleep(3 * time.Second)
-		if err := n1.Err(); err != nil || asked.Load() == 0 {
-			t.Fatalf("as the leader, after %d questions: %v", asked.Load(), err)
+		if err := n1.Err(); err != nil || connections.Load() == 0 {
+			t.Fatalf("after %d connections to the old node, the leader has the error %v; want at least one connection and no error", connections.Load(), err)
 		}
 		c.Crash("n2")
 		time.Sleep(10 * time.Second)
 		if err := n1.Err(); err != nil {
-			t.Errorf("without a leader: %v", err)
+			t.Errorf("without a leader, n1 stopped with %v, want it to keep running", err)
 		}
 	})
 }

@@ -13,12 +13,15 @@ import (
 	"leasehold/lease"
 )
 
-// slotRequest returns an acquire of the lease "db" that waits. With 0 slots, it is a writer.
+// slotRequest returns a waiting acquire of the lease "db". With slots > 0, it requests one of that
+// many shared slots, as a reader does. With 0 slots, it requests the lease exclusively, as a writer
+// does.
 func slotRequest(holder string, slots int) lease.Acquire {
 	return lease.Acquire{Name: "db", Holder: holder, RequestID: holder, TTL: time.Hour, Wait: time.Minute, Slots: slots}
 }
 
-// queueFor sends a request that must wait. The channel receives the name that it is granted, or its error.
+// queueFor sends a request and waits until it is in the queue. The channel later receives the name
+// of the granted lease or slot, or the text of the error.
 func queueFor(c *clustertest.Cluster, n *cluster.Node, request lease.Acquire) <-chan string {
 	granted, before := make(chan string, 1), n.Status().Waiters
 	go func() {
@@ -58,7 +61,7 @@ func TestSlots_EachWaitingReaderCostsOneEntry(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		if entries := n.Applied().Index - before; entries != uint64(len(readers)) {
-			t.Errorf("admitting %d readers took %d entries", len(readers), entries)
+			t.Errorf("admitting %d readers took %d entries, want one each", len(readers), entries)
 		}
 	})
 }
@@ -219,6 +222,8 @@ func expectLimit(t *testing.T, n *cluster.Node, request lease.Acquire, code, det
 	}
 }
 
+// Slots need level 2 of the log format. The leader refuses the first slot until every member has
+// reported that it supports that level. Afterwards, a node of an older version cannot join.
 func TestUpgradeGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := map[string]bool{"n3": true, "n4": true}

@@ -15,8 +15,8 @@ import (
 	"leasehold/cluster/disk"
 )
 
-// A follower is still writing a snapshot of its own when it installs a newer one from the leader.
-// The newer one counts, whether the older one is slow to begin or to end.
+// A follower is still writing its own snapshot when it installs a newer snapshot from the leader.
+// The newer snapshot must win, whether the older snapshot is delayed in Create or in Close.
 func TestCluster_InstallSnapshot_OvertakesOwnSnapshot(t *testing.T) {
 	for _, step := range []string{"Create", "Close"} {
 		t.Run(step+"/memory", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { overtakeSnapshot(t, step, "") }) })
@@ -24,12 +24,12 @@ func TestCluster_InstallSnapshot_OvertakesOwnSnapshot(t *testing.T) {
 	}
 }
 
-func overtakeSnapshot(t *testing.T, slowStep, folders string) {
+func overtakeSnapshot(t *testing.T, slowStep, dir string) {
 	var delay atomic.Int64
 	c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 		cfg.SnapshotThreshold, cfg.TrailingLogs = 1<<20, 4 // snapshots are taken below
-		if folders != "" {
-			cfg.Disk = &disk.Folder{Path: filepath.Join(folders, cfg.ID), Logger: cfg.Logger}
+		if dir != "" {
+			cfg.Disk = &disk.Folder{Path: filepath.Join(dir, cfg.ID), Logger: cfg.Logger}
 		}
 		cfg.Disk = slowSnapshotDisk{cfg.Disk, func(step string) {
 			if step == slowStep {
@@ -45,31 +45,31 @@ func overtakeSnapshot(t *testing.T, slowStep, folders string) {
 	}
 	hasAll := func() bool { return follower.Applied().Index == leader.Applied().Index }
 	fill()
-	c.Until("the follower has all", hasAll)
+	c.Until("the follower has applied all entries", hasAll)
 	delay.Store(int64(40 * time.Second))
 	own := follower.Raft().Snapshot()
-	c.Until("it has begun its snapshot", func() bool { return delay.Load() == 0 })
+	c.Until("the follower has begun its snapshot", func() bool { return delay.Load() == 0 })
 
 	c.Isolate(follower.ID())
-	time.Sleep(time.Second) // so that none of the next entries is on its way to it
+	time.Sleep(time.Second) // so that no pending request carries the next entries to the follower
 	fill()
 	if err := leader.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	newer := leader.Status().SnapshotIndex
 	c.Heal()
-	c.Until("it has received the leader's", func() bool { return follower.Status().SnapshotIndex == newer })
-	_ = own.Error() // only waits
-	synctest.Wait() // for an installation that waited for it
+	c.Until("the follower has received the leader's snapshot", func() bool { return follower.Status().SnapshotIndex == newer })
+	_ = own.Error() // Wait for the follower's own snapshot, whatever its result.
+	synctest.Wait() // The installation may have been waiting for that snapshot.
 	if got := follower.Status(); got.SnapshotIndex != newer || got.LastIndex < newer {
-		t.Errorf("its snapshot ends at %d and its log at %d, want %d", got.SnapshotIndex, got.LastIndex, newer)
+		t.Errorf("the follower's snapshot ends at %d and its log at %d, want %d", got.SnapshotIndex, got.LastIndex, newer)
 	}
 
 	fill()
-	c.Until("it goes on", hasAll)
+	c.Until("the follower has applied the new entries", hasAll)
 	c.Crash(follower.ID())
 	follower = c.Start(follower.ID())
-	c.Until("it starts again", hasAll)
+	c.Until("the restarted follower has caught up", hasAll)
 }
 
 // slowSnapshotDisk is a disk that calls pause before it creates or closes a snapshot.

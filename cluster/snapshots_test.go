@@ -14,17 +14,18 @@ import (
 	"leasehold/lease"
 )
 
-// A snapshot that was sent, and lay somewhere until a second one and entries after it
-// had overtaken it, takes nothing away from the node that gets it.
+// A snapshot is delayed in the network, and arrives after the follower has received later entries or
+// a newer snapshot. The follower must not roll back its state or lose entries that it has
+// acknowledged.
 func TestCluster_LateSnapshot(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
-		installed bool // the follower has had the same snapshot before, so that its log begins after it
-		newer     bool // and a newer one of its own
+		installed bool // The follower has already installed the same snapshot, so its log begins after it.
+		newer     bool // The follower has taken a newer snapshot of its own.
 	}{
-		{name: "the log has its last entry"},
-		{name: "the log begins behind it", installed: true},
-		{name: "the follower has a newer one", newer: true},
+		{name: "the log contains the last entry of the snapshot"},
+		{name: "the log begins after the snapshot", installed: true},
+		{name: "the follower has a newer snapshot", newer: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -50,18 +51,18 @@ func TestCluster_LateSnapshot(t *testing.T) {
 				}
 				if tt.installed {
 					follower = c.Start(follower.ID())
-					c.Until("the follower has it", func() bool { return follower.Status().SnapshotIndex == late.Index() })
+					c.Until("the follower has installed the snapshot", func() bool { return follower.Status().SnapshotIndex == late.Index() })
 				}
 				if tt.newer {
 					fill(2 * threshold)
-					c.Until("the follower has a newer one", func() bool { return follower.Status().SnapshotIndex > late.Index()+16 })
+					c.Until("the follower has a newer snapshot", func() bool { return follower.Status().SnapshotIndex > late.Index()+16 })
 				}
 				fill(5)
-				c.Until("the follower has all", func() bool { return follower.Applied().Index == leader.Applied().Index })
+				c.Until("the follower has applied all entries", func() bool { return follower.Applied().Index == leader.Applied().Index })
 				before := follower.Status()
 
 				if err := leader.Send(late, follower, leader.Status().Term); err != nil {
-					t.Errorf("the leader would send the late snapshot again: %v", err)
+					t.Errorf("sending the late snapshot returned %v, want success so that the leader does not retry", err)
 				}
 				after := follower.Status()
 				if after.AppliedIndex < before.AppliedIndex || after.SnapshotIndex < before.SnapshotIndex {
@@ -69,19 +70,19 @@ func TestCluster_LateSnapshot(t *testing.T) {
 				}
 				page, err := follower.Log(before.LastIndex, 1)
 				if err != nil || len(page.Entries) != 1 || page.Entries[0].Index != before.LastIndex {
-					t.Errorf("the entry %d, which it had confirmed, is gone: %+v, %v", before.LastIndex, page.Entries, err)
+					t.Errorf("entry %d, which the follower had acknowledged, is gone: %+v, %v", before.LastIndex, page.Entries, err)
 				}
 				fill(5)
-				c.Until("it goes on", func() bool { return follower.Applied().Index == leader.Applied().Index })
+				c.Until("the follower has applied the new entries", func() bool { return follower.Applied().Index == leader.Applied().Index })
 			})
 		})
 	}
 }
 
-// A node that has just installed a snapshot gets entries that never are committed, since
-// their leader dies. It has to drop them and go on with the next leader, without waiting
-// for another snapshot.
-func TestCluster_InstallSnapshot_ThenTheLeaderDies(t *testing.T) {
+// A follower has just installed a snapshot, and then receives an entry that is never committed
+// because the leader crashes. The follower must discard that entry and follow the next leader,
+// without needing another snapshot.
+func TestCluster_InstallSnapshot_ThenTheLeaderCrashes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 5, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			cfg.SnapshotThreshold, cfg.TrailingLogs = 1<<20, 16 // snapshots are taken below
@@ -95,34 +96,35 @@ func TestCluster_InstallSnapshot_ThenTheLeaderDies(t *testing.T) {
 			}
 			for _, id := range nodes {
 				n := c.Node(id)
-				c.Until("the node has all", func() bool { return n.Applied().Index == leader.Applied().Index })
+				c.Until("the node has applied all entries", func() bool { return n.Applied().Index == leader.Applied().Index })
 				if err := n.Raft().Snapshot().Error(); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
 		snapshot(rest...)
-		snapshot(leader.ID()) // a newer one than the others have
+		snapshot(leader.ID()) // newer than the snapshots of the other nodes
 		follower = c.Start(follower.ID())
-		c.Until("the follower has installed it", func() bool { return follower.Applied().Index == leader.Applied().Index })
+		c.Until("the follower has installed the snapshot", func() bool { return follower.Applied().Index == leader.Applied().Index })
 		for _, id := range rest {
 			c.Cut(leader.ID(), id)
 			c.Cut(id, leader.ID())
 		}
 		if _, err := leader.Acquire(ctx, acquire("ghost", "h", "1", time.Hour)); !isUnknown(err) {
-			t.Fatalf("a leader without a majority answers %v", err)
+			t.Fatalf("a leader without a majority returned %v, want an unknown outcome", err)
 		}
 		c.Crash(leader.ID())
-		c.Isolate(follower.ID()) // or it may be elected, and the entry committed
+		c.Isolate(follower.ID()) // Otherwise it could be elected and commit the entry.
 		next := c.Leader(rest...)
 		c.Heal()
-		c.Until("the follower goes on", func() bool { return follower.Applied().Index >= next.Applied().Index })
+		c.Until("the follower has caught up with the new leader", func() bool { return follower.Applied().Index >= next.Applied().Index })
 	})
 }
 
-// A leader that was replaced still sends to a node that was down, and its snapshot is by now
-// of the next term. Whatever becomes of that, the node can be started again.
-func TestCluster_SnapshotOfADeposedLeader_LeavesTheNodeWhole(t *testing.T) {
+// A deposed leader still sends requests of its old term to a node that was down, but its snapshot
+// now contains entries of the next term. Whether or not that snapshot arrives, the node must be able
+// to restart from its disk.
+func TestCluster_SnapshotOfADeposedLeader_LeavesTheNodeRestartable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			cfg.SnapshotThreshold, cfg.TrailingLogs = 1<<20, 16 // a snapshot is taken below
@@ -140,7 +142,7 @@ func TestCluster_SnapshotOfADeposedLeader_LeavesTheNodeWhole(t *testing.T) {
 		for i := range 50 {
 			mustAcquire(t, leader, acquire(fmt.Sprint("job/", i), "h", "1", time.Hour))
 		}
-		c.Until("the old leader has all", func() bool { return old.Applied().Index == leader.Applied().Index })
+		c.Until("the old leader has applied all entries", func() bool { return old.Applied().Index == leader.Applied().Index })
 		if err := old.Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +150,7 @@ func TestCluster_SnapshotOfADeposedLeader_LeavesTheNodeWhole(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.Cut(leader.ID(), down) // or it would hear of the next term before
+		c.Cut(leader.ID(), down) // Otherwise the node would learn the new term first.
 		again := c.Start(down)
 		for range 4 { // connections from before the crash fail first
 			if old.SendThroughShim(snapshot, again, term) == nil {
@@ -157,14 +159,14 @@ func TestCluster_SnapshotOfADeposedLeader_LeavesTheNodeWhole(t *testing.T) {
 		}
 		c.Crash(down)
 		if err := c.Disk(down).OpensAsFolder(); err != nil {
-			t.Error(err)
+			t.Errorf("the node's data can no longer be opened: %v", err)
 		}
 		c.Start(down)
 	})
 }
 
-// A follower that missed more than the leader's log still holds comes back by
-// its snapshot, and has the same state.
+// A follower that has missed entries that the leader has already compacted catches up from a
+// snapshot, and then has the same state as the leader.
 func TestCluster_InstallSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
@@ -182,52 +184,51 @@ func TestCluster_InstallSnapshot(t *testing.T) {
 			time.Sleep(5 * time.Millisecond)
 		}
 		last := leader.Status().AppliedIndex
-		const missed = 100 // an entry of those that the node missed
+		const missed = 100 // index of one of the entries that the follower missed
 		if page, err := leader.Log(1, 1); err != nil || page.First <= missed {
-			t.Fatalf("the leader's log still begins at %d (%v); this test shows nothing", page.First, err)
+			t.Fatalf("the leader's log still begins at %d (%v), so the test checks nothing", page.First, err)
 		}
 		back := c.Start(away)
 		c.Until("the node has caught up", func() bool { return back.Status().AppliedIndex >= last })
 		page, err := back.Log(missed, 1)
 		if err != nil || len(page.Entries) > 0 && page.Entries[0].Index == missed || back.Status().SnapshotIndex <= missed {
-			t.Errorf("%s has entry %d (%+v, %v) or no snapshot, so it did not come back by one", away, missed, page.Entries, err)
+			t.Errorf("%s has entry %d (%+v, %v) or no snapshot, so it did not catch up from a snapshot", away, missed, page.Entries, err)
 		}
 		hash, known := leader.Machine().HashAt(last)
 		c.Until("both are at the same entry", func() bool {
 			return back.Status().AppliedIndex == leader.Status().AppliedIndex
 		})
 		if got := back.Status().StateHash; !known || got != leader.Status().StateHash || got != hash {
-			t.Errorf("state %016x, want %016x", got, hash)
+			t.Errorf("the follower has the state hash %016x, want %016x", got, hash)
 		}
-		// What came by the snapshot is a state to lead from.
+		// The snapshot contains everything that the node needs as a leader.
 		next := transfer(t, c, away)
 		mustRenew(t, next, "held", held)
 		if _, err := next.Acquire(ctx, acquire("job/0", "h", "1", time.Hour)); !errors.Is(err, lease.ErrRequestEnded) {
-			t.Errorf("the ended grants did not come with it: %v", err)
+			t.Errorf("a retry of a released request returned %v, want ErrRequestEnded from the snapshot's ended grants", err)
 		}
 		c.Crash(away)
-		c.Start(away) // from its own snapshot
+		c.Start(away) // The node starts from the snapshot on its disk.
 		c.Leader()
 	})
 }
 
-// A leader that was cut off has entries in its log that were never committed. When
-// it comes back by a snapshot, which passes over them, they must be gone: as the
-// leader that it may become again it would send them to a follower that is still
-// further behind, together with the news that they are committed. So must they be if
-// they could not be deleted, or the node died before that.
-func TestCluster_InstallSnapshot_NothingOldIsLeft(t *testing.T) {
-	t.Run("cut off", func(t *testing.T) { nothingOldIsLeft(t, true) })
+// A deposed leader has uncommitted entries in its log, and then catches up from a snapshot that
+// covers their indexes. It must delete those entries. Otherwise, if it became the leader again, it
+// would send them to a lagging follower as committed entries. They must also be gone if the deletion
+// failed during the installation and the node restarted.
+func TestCluster_InstallSnapshot_DeletesUncommittedEntries(t *testing.T) {
+	t.Run("first deletion fails", func(t *testing.T) { testInstallDeletesOldEntries(t, true) })
 	if testing.Short() {
 		return
 	}
-	t.Run("installed", func(t *testing.T) { nothingOldIsLeft(t, false) })
+	t.Run("installed", func(t *testing.T) { testInstallDeletesOldEntries(t, false) })
 }
 
-func nothingOldIsLeft(t *testing.T, cutOff bool) {
+func testInstallDeletesOldEntries(t *testing.T, deletionFails bool) {
 	const (
-		kept  = 700 // more entries than the deposed leader has, so that it throws none away
-		batch = 512 // entries that a follower is sent at once
+		kept  = 700 // more entries than the deposed leader has, so that compaction deletes none of them
+		batch = 512 // maximum number of entries in one AppendEntries request
 	)
 	synctest.Test(t, func(t *testing.T) {
 		keepsAll := false
@@ -246,32 +247,32 @@ func nothingOldIsLeft(t *testing.T, cutOff bool) {
 		}
 		fill(leader, 100)
 		behind := c.Follower()
-		c.Until("the follower is there", func() bool { return behind.Applied().Index >= 100 })
-		next := behind.Applied().Index + 1 // that it will be sent
+		c.Until("the follower has applied 100 entries", func() bool { return behind.Applied().Index >= 100 })
+		next := behind.Applied().Index + 1 // first index that this follower lacks
 		c.Crash(behind.ID())
-		// The last batch before the gap in its log ends with what is never committed.
+		// The uncommitted entry will be the last entry of the first batch that this follower needs.
 		fill(leader, next+batch-2)
 		c.Isolate(leader.ID())
 		if _, err := leader.Acquire(ctx, acquire("ghost", "h", "1", time.Hour)); !isUnknown(err) {
-			t.Fatalf("a leader that is cut off answers %v", err)
+			t.Fatalf("the isolated leader returned %v, want an unknown outcome", err)
 		}
 		c.Crash(leader.ID())
 		rest := c.Running()
-		c.Leader(rest...) // so that what still comes of it comes from an older term
+		c.Leader(rest...) // Elect a leader first, so that delayed messages of the old leader are rejected.
 		c.Heal()
 		fill(c.Leader(rest...), next+batch+kept+200)
-		c.Until("the others have thrown away what it would need", func() bool {
+		c.Until("the new leader has compacted the entries that the old leader lacks", func() bool {
 			page, err := c.Leader(rest...).Log(1, 1)
 			return err == nil && page.First > next+batch
 		})
 		if view, _, err := c.Leader(rest...).Lease(ctx, "ghost", cluster.Linearizable); err != nil || view.Lease != nil {
-			t.Fatalf("the entry was committed (%v); this test shows nothing", err)
+			t.Fatalf("the entry was committed (%v), so the test checks nothing", err)
 		}
 		// The leader holds a request with the next entries for each node that is down. A new term
 		// discards these requests, so that only a snapshot can help.
 		transfer(t, c, others(c, c.Leader(rest...).ID())[0])
 		time.Sleep(time.Second)
-		if cutOff {
+		if deletionFails {
 			keepsAll = true
 			leader = c.Start(leader.ID())
 			<-leader.Failed()
@@ -279,23 +280,23 @@ func nothingOldIsLeft(t *testing.T, cutOff bool) {
 			keepsAll = false
 		}
 		leader = c.Start(leader.ID())
-		c.Until("it has come back by a snapshot", func() bool { return leader.Status().SnapshotIndex > next+batch })
+		c.Until("the old leader has installed a snapshot", func() bool { return leader.Status().SnapshotIndex > next+batch })
 		if page, err := leader.Log(next+batch-1, 1); err != nil || len(page.Entries) > 0 && page.Entries[0].Index < next+batch {
-			t.Errorf("its log still has entries from before the snapshot, such as %+v (%v)", page.Entries[0], err)
+			t.Errorf("the old leader's log still has entries from before the snapshot, such as %+v (%v)", page.Entries[0], err)
 		}
 		transfer(t, c, leader.ID())
-		c.DelayAll(20 * time.Millisecond) // so that each step can be seen
+		c.DelayAll(20 * time.Millisecond) // so that the test can observe the follower's state after each batch
 		back := c.Start(behind.ID())
-		c.Until("the follower is back", func() bool {
+		c.Until("the follower has caught up", func() bool {
 			if view, read, err := back.Lease(ctx, "ghost", cluster.Stale); err == nil && view.Lease != nil {
-				t.Fatalf("at index %d the follower has a lease held that was never granted", read.Index)
+				t.Fatalf("at index %d the follower shows a grant that was never committed", read.Index)
 			}
 			return back.Applied().Index >= leader.Applied().Index
 		})
 	})
 }
 
-// deletesNothing is a disk that takes everything but a deletion.
+// deletesNothing is a disk on which every deletion of log entries fails.
 type deletesNothing struct{ cluster.Disk }
 
 func (d deletesNothing) Open() (*cluster.Stores, error) {

@@ -14,8 +14,8 @@ import (
 	"leasehold/cluster/clustertest"
 )
 
-// A leader that is stopped in order hands over at once, and every request that
-// was in flight gets an answer that leaves no doubt.
+// A leader that shuts down gracefully transfers its leadership immediately. Every request in flight
+// is either granted or refused, and none has an unknown outcome.
 func TestNode_StepDown_HandsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -27,7 +27,7 @@ func TestNode_StepDown_HandsOver(t *testing.T) {
 		var mu sync.Mutex
 		for i := range 60 {
 			inFlight.Go(func() {
-				time.Sleep(time.Duration(i/10) * 4 * time.Millisecond) // before, while and after it begins
+				time.Sleep(time.Duration(i/10) * 4 * time.Millisecond) // before, during and after the start of the transfer
 				_, err := leader.Acquire(ctx, acquire(fmt.Sprint("job/", i), "h", "1", time.Minute))
 				mu.Lock()
 				defer mu.Unlock()
@@ -37,7 +37,7 @@ func TestNode_StepDown_HandsOver(t *testing.T) {
 				case isUnavailable(err) || isNotLeader(err):
 					refused++
 				default:
-					t.Errorf("request %d: %v", i, err)
+					t.Errorf("request %d returned %v, want a grant, Unavailable or NotLeader", i, err)
 				}
 			})
 		}
@@ -62,14 +62,14 @@ func TestNode_StepDown_HandsOver(t *testing.T) {
 			}
 		}
 		if held != granted {
-			t.Errorf("%d leases are held, %d clients were told so", held, granted)
+			t.Errorf("%d leases are held, but %d clients received a grant", held, granted)
 		}
 		c.Start(leader.ID())
 	})
 }
 
-// Nobody is handed the leadership who cannot take it: a node that is dead, though nothing
-// was written since, so that it has as much of the log as any.
+// The leader does not choose a crashed follower as its successor, even though that follower's log is
+// up to date because nothing has been written since the crash.
 func TestNode_StepDown_NotToADeadNode(t *testing.T) {
 	for _, dead := range []int{0, 1, 2, 3} {
 		t.Run(fmt.Sprint("follower ", dead), func(t *testing.T) {
@@ -92,8 +92,8 @@ func TestNode_StepDown_NotToADeadNode(t *testing.T) {
 	}
 }
 
-// A leader hands over just as well when the others have been restarted since,
-// although what it had connected to them is broken.
+// A leader also transfers its leadership quickly if the followers have restarted, which has broken
+// its pooled connections to them.
 func TestNode_StepDown_AfterOthersRestarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -104,24 +104,24 @@ func TestNode_StepDown_AfterOthersRestarted(t *testing.T) {
 			time.Sleep(3 * time.Second)
 		}
 		if c.Leader() != leader {
-			t.Fatal("leadership moved; this test shows nothing")
+			t.Fatal("the leader changed, so the test checks nothing")
 		}
 		begun := time.Now()
 		if err := leader.StepDown(ctx); err != nil {
-			t.Errorf("%v after it began it gave up: %v", time.Since(begun), err)
+			t.Errorf("StepDown failed after %v: %v", time.Since(begun), err)
 		}
 		c.Close("n3")
 		mustAcquire(t, c.Leader("n1", "n2"), acquire("after", "h", "1", time.Minute))
 		if took := time.Since(begun); took > cluster.DefaultConfig().HeartbeatTimeout/2 {
-			t.Errorf("the handover took %v", took)
+			t.Errorf("the handover took %v, want much less than the heartbeat timeout", took)
 		}
 	})
 }
 
-// A node that is asked to take over hears the old leader's heartbeats until it has
-// written its new term. Should that leader die in this moment, with its majority, it
-// is not to be named any more: a client would be sent there for ever.
-func TestNode_LeaderDiesHandingOver_IsForgotten(t *testing.T) {
+// The target of a leadership transfer still receives the old leader's heartbeats while it saves its
+// new term. If the old leader and the third node crash at that moment, the target must forget the
+// old leader. Otherwise it would redirect clients to that node forever.
+func TestNode_LeaderCrashesDuringTransfer_IsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.Prepare(t, 3, clustertest.Options{})
 		var slow atomic.Bool
@@ -143,7 +143,7 @@ func TestNode_LeaderDiesHandingOver_IsForgotten(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		_, err := c.Node("n1").Acquire(ctx, acquire("job", "h", "1", time.Minute))
 		if !isUnavailable(err, cluster.NoQuorum) {
-			t.Errorf("%v, want that there is no quorum", err)
+			t.Errorf("the acquire returned %v, want no_quorum", err)
 		}
 		slow.Store(false)
 		c.Start("n2")

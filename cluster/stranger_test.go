@@ -81,7 +81,8 @@ func mustAllServe(t *testing.T, nodes ...*cluster.Node) {
 	}
 }
 
-// Somebody tries to replace n3 by restoring a backup at its address.
+// An operator mistakenly tries to replace n3 by restoring a backup at its address. The restored node
+// must refuse to start, and the two other members must keep serving.
 func TestRestore_AtTheAddressOfAMember_DoesNotStopTheMajority(t *testing.T) {
 	for _, id := range []string{"n3", "other"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -105,7 +106,7 @@ func TestRestore_AloneAndReachedLater_YieldsToTheMajority(t *testing.T) {
 			c.Isolate("n3")
 			restored := servingStranger(t, c, id, "n3:8000", restoreAt(t, c, id, "n3:8000"))
 			c.Heal()
-			if err := failure(t, restored); !asError(err, new(*cluster.ConflictError)) {
+			if err := awaitFailure(t, restored); !asError(err, new(*cluster.ConflictError)) {
 				t.Errorf("the restored node %s stops with %v, want a conflict", id, err)
 			}
 			mustAllServe(t, n1, c.Node("n2"))
@@ -114,7 +115,7 @@ func TestRestore_AloneAndReachedLater_YieldsToTheMajority(t *testing.T) {
 }
 
 // The address of n3 leads to another node with the same ID, first while n1 runs, and then while n1
-// restarts. That node is a cluster of its own, or a copy that was restored for an exercise.
+// restarts. That node is either an unrelated cluster or a trial restore of this cluster.
 func TestMisdirectedProbes_StopNeitherCluster(t *testing.T) {
 	for _, isCopy := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -196,7 +197,8 @@ func TestFormation_ProbedUnderAnotherAddress_Waits(t *testing.T) {
 	})
 }
 
-// The old nodes regain their quorum at about the moment at which they find the restored node.
+// The nodes from before a restore regain their quorum at about the moment at which they find the
+// restored node. Either they or the restored node must stop, but not both.
 func TestRestore_OldNodesReconnect_ExactlyOneLifeStops(t *testing.T) {
 	for moment := time.Duration(0); moment < time.Second; moment += 100 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
@@ -246,18 +248,18 @@ func TestRestore_BehindAPortMapping_YieldsToTheMajority(t *testing.T) {
 		c.Start("n4")
 		untilMembers(c, "n1 voter, n2 voter, n3 voter, n4 nonvoter")
 		c.Close("n4")
-		for _, id := range []string{"n1", "n2"} { // The probes of n3 have no quorum behind them.
+		for _, id := range []string{"n1", "n2"} { // n3 now reports in its probes that it has no quorum.
 			c.Cut(id, "n3")
 			c.Cut("n3", id)
 		}
 		time.Sleep(5 * time.Second)
 		restored := servingStranger(t, c, "n4", "192.168.0.4:9000", restoreAt(t, c, "n4", "192.168.0.4:9000"))
-		c.Net.Cut("n1:8000", "192.168.0.4:9000") // Those probes arrive first.
+		c.Net.Cut("n1:8000", "192.168.0.4:9000") // The probes of n3 must arrive first.
 		c.Net.Cut("n2:8000", "192.168.0.4:9000")
 		mapping.records.Store("10.0.0.4:8000", "192.168.0.4:9000")
 		time.Sleep(time.Second)
 		c.Net.Heal("n1:8000", "192.168.0.4:9000")
-		if err := failure(t, restored); !asError(err, new(*cluster.ConflictError)) {
+		if err := awaitFailure(t, restored); !asError(err, new(*cluster.ConflictError)) {
 			t.Errorf("the restored node stops with %v, want a conflict", err)
 		}
 		mustAllServe(t, n1)
@@ -280,7 +282,8 @@ func TestRestore_UnderAnotherName_KeepsOldNodesFromStarting(t *testing.T) {
 	})
 }
 
-// Two nodes start together on the data of another cluster, while the third node is running.
+// Two nodes start together on the data of another cluster, while the third node is running. Both
+// must refuse to start, although they agree with each other.
 func TestStart_TwoWrongDirectories_DoNotVouchForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})

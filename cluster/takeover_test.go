@@ -11,9 +11,9 @@ import (
 	"leasehold/cluster/expiry"
 )
 
-// A client that waited for its lease, and was answered, holds it for its whole TTL
-// without a further word, whatever becomes of the leader that answered.
-func TestCluster_Wait_AnsweredGrantOutlivesItsLeader(t *testing.T) {
+// A grant that a waiter has received lasts for its whole TTL without further requests, even if the
+// leader that made it crashes, stops or transfers its leadership.
+func TestCluster_Wait_GrantOutlivesItsLeader(t *testing.T) {
 	delays := []time.Duration{30 * time.Second, 0}
 	if testing.Short() {
 		delays = delays[:1]
@@ -25,9 +25,9 @@ func TestCluster_Wait_AnsweredGrantOutlivesItsLeader(t *testing.T) {
 					c := clustertest.New(t, 3, clustertest.Options{})
 					old := c.Leader()
 					a := mustAcquire(t, old, acquire("l", "a", "r", time.Hour))
-					ask := waitFor("l", "b", time.Hour, time.Minute)
-					ask.LockDelay = lockDelay
-					b := wait(old, ask)
+					request := waitFor("l", "b", time.Hour, time.Minute)
+					request.LockDelay = lockDelay
+					b := wait(old, request)
 					next := wait(old, waitFor("l", "next", time.Hour, 10*time.Minute))
 					time.Sleep(time.Second)
 					mustRelease(t, old, "l", a)
@@ -43,19 +43,19 @@ func TestCluster_Wait_AnsweredGrantOutlivesItsLeader(t *testing.T) {
 					}
 					n := c.Leader(rest...)
 					next = wait(n, next.Acquire)
-					time.Sleep(2 * expiry.WaitGrace) // by then a grant that nobody took is given back
+					time.Sleep(2 * expiry.WaitGrace) // longer than a new leader waits for clients to reconnect
 					mustHold(t, n, "l", g.Token)
 					next.waits(t)
-					next.hangUp()
+					next.disconnect()
 				})
 			})
 		}
 	}
 }
 
-// So it is when all nodes are started again, much later, and read in their logs how the
-// lease was granted.
-func TestCluster_Wait_AnsweredGrantOutlivesARestart(t *testing.T) {
+// A grant that a waiter has received also survives a later restart of all nodes, which replay the
+// grant from their logs.
+func TestCluster_Wait_GrantOutlivesARestart(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -80,18 +80,18 @@ func TestCluster_Wait_AnsweredGrantOutlivesARestart(t *testing.T) {
 					c.Start(id)
 				}
 				n = c.Leader()
-				time.Sleep(2 * expiry.WaitGrace) // by then a grant that nobody took is given back
+				time.Sleep(2 * expiry.WaitGrace) // longer than a new leader waits for clients to reconnect
 				mustHold(t, n, "l", g.Token)
 			})
 		})
 	}
 }
 
-// mustHold fails the test unless that token is the live one.
+// mustHold fails the test unless the lease is held with the given token.
 func mustHold(t *testing.T, n *cluster.Node, name string, want uint64) {
 	t.Helper()
 	if got := token(n, name); got != want {
 		view, _, err := n.Lease(ctx, name, cluster.Linearizable)
-		t.Errorf("%s is held by token %d, want %d: %+v, before that %+v, %v", name, got, want, view.Lease, view.Last, err)
+		t.Errorf("%s is held with token %d, want %d; a read returns the lease %+v, the last ended grant %+v and the error %v", name, got, want, view.Lease, view.Last, err)
 	}
 }

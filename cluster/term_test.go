@@ -9,8 +9,9 @@ import (
 	"leasehold/lease"
 )
 
-// What a leader has decided holds for its term only, even if the same node leads again. The command
-// may be delayed in the node's own queue, or after the node has checked its term for the last time.
+// A command that a leader accepted in one term must not be appended in a later term, even if the
+// same node is the leader again. The command may be delayed in the node's own queue, or after the
+// node has checked its term for the last time.
 func TestNode_CommandOfEarlierTerm_IsNeverAppended(t *testing.T) {
 	for _, delayed := range []string{"before the check", "after the check"} {
 		t.Run(delayed, func(t *testing.T) {
@@ -29,7 +30,7 @@ func TestNode_CommandOfEarlierTerm_IsNeverAppended(t *testing.T) {
 					submit = n.ApplyInTerm
 				}
 				if err := submit(earlier, late); err == nil {
-					t.Error("the command was applied")
+					t.Error("a command from an earlier term was applied")
 				}
 				time.Sleep(5 * time.Second)
 				if live := token(c.Leader(), "l"); live != g.Token {

@@ -12,7 +12,8 @@ import (
 	"leasehold/lease"
 )
 
-// nothingBelow is a network and a disk that do nothing, so that only the recorder's cost remains.
+// nothingBelow is a network and a disk that do nothing, so that a test measures only the cost of
+// recording.
 type nothingBelow struct {
 	raftfix.NetworkTransport
 	raft.LogStore
@@ -75,14 +76,15 @@ func recordings(trace *Trace) []recording {
 	}
 }
 
-// The only exception is the first request from a peer, which AllocsPerRun uses to warm up.
+// Recording does not allocate, except for the first request from a peer. AllocsPerRun does not count
+// that request, because it is part of the warm-up run.
 func TestTrace_RecordingDoesNotAllocate(t *testing.T) {
 	trace := idleTrace(t)
 	const runs = 100
 	for _, r := range recordings(trace) {
 		before := len(trace.Read(0, 20000).Records)
 		if allocations := testing.AllocsPerRun(runs, r.run); allocations != 0 {
-			t.Errorf("%s: %v allocations", r.name, allocations)
+			t.Errorf("%s: %v allocations, want none", r.name, allocations)
 		}
 		if added, want := len(trace.Read(0, 20000).Records)-before, (1+runs)*r.records; added != want {
 			t.Errorf("%s: added %d records, want %d", r.name, added, want)
@@ -94,7 +96,7 @@ func TestTrace_Off_InstallsNothing(t *testing.T) {
 	trace, store := newTrace(DefaultConfig()), raft.NewInmemStore()
 	trace.Control("kill", "n1", time.Now(), true)
 	if log, stable, _ := trace.wrapStores(store, store, nil); trace != nil || trace.tap() != nil || log != store || stable != store {
-		t.Errorf("got the trace %v, the tap %v, and the stores %T and %T", trace, trace.tap(), log, stable)
+		t.Errorf("with tracing off, got the trace %v, the tap %v, and the stores %T and %T; want no trace, no tap and unwrapped stores", trace, trace.tap(), log, stable)
 	}
 }
 
@@ -109,7 +111,8 @@ func BenchmarkTrace_Record(b *testing.B) {
 	}
 }
 
-// A read of 256 records is what the recorder copies while it holds its lock.
+// The recorder copies 256 records at a time while it holds its lock, so this benchmark shows how
+// long a read can block recording.
 func BenchmarkTrace_Read256(b *testing.B) {
 	trace := idleTrace(b)
 	exchange := recordings(trace)[0]

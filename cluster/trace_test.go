@@ -51,7 +51,7 @@ func (all traces) find(id string, matches func(trace.Record) bool) []trace.Recor
 	return slices.DeleteFunc(slices.Clone(all[id]), func(r trace.Record) bool { return !matches(r) })
 }
 
-// request is what both ends know about a request.
+// request holds the fields of a Raft request that both its sender and its receiver record.
 type request struct {
 	from, to                string
 	rpc                     trace.RPC
@@ -68,7 +68,7 @@ func requestOf(node string, r trace.Record) request {
 	return request{from, to, r.RPC, r.RequestTerm, r.LogIndex, r.LogTerm, r.Entries, r.Transfer}
 }
 
-// checkOrder checks what must hold between the records of one node.
+// checkOrder checks that the records of one node are in order and consistent with each other.
 func checkOrder(t *testing.T, id string, records []trace.Record) {
 	t.Helper()
 	if records[0].Type != trace.Role {
@@ -205,8 +205,8 @@ func TestTrace_FirstElection(t *testing.T) {
 	})
 }
 
-// An isolated leader sends and stores nothing when it steps down, so only the observer can record
-// that change in time.
+// An isolated leader sends and stores nothing when it steps down, so no other record reveals the
+// change of role. The trace must still record it at the time when it happens.
 func TestTrace_RoleRecordHasTheTimeOfTheChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTracedCluster(t, nil)
@@ -222,7 +222,7 @@ func TestTrace_RoleRecordHasTheTimeOfTheChange(t *testing.T) {
 		page := old.Trace().Read(0, 20000)
 		roles := traces{"": page.Records}.find("", func(r trace.Record) bool { return r.Type == trace.Role })
 		if last := roles[len(roles)-1]; last.Role != raft.Follower || last.Leader != "" || page.Now-last.At > time.Millisecond {
-			t.Errorf("at %v the last role record is %+v", page.Now, last)
+			t.Errorf("at %v the last role record is %+v, want a follower without a leader, recorded within the last millisecond", page.Now, last)
 		}
 	})
 }
@@ -238,7 +238,7 @@ func TestTrace_TruncationAfterPartition(t *testing.T) {
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		if _, err := old.Acquire(limited, acquire("b", "bob", "r2", time.Hour)); !isUnknown(err) {
-			t.Fatalf("the acquire on the isolated leader returned %v", err)
+			t.Fatalf("the acquire on the isolated leader returned %v, want an unknown outcome", err)
 		}
 		uncommitted := old.Status().LastIndex - before.LastIndex
 		next := c.Leader(others(c, old.ID())...)

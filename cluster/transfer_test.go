@@ -14,34 +14,34 @@ import (
 	"leasehold/lease"
 )
 
-// The answer to a transfer names the node that leads then, also if its election takes longer than
-// Raft waits for it: whoever was told that nothing has happened would ask again, and have yet
-// another node lead. If the election does not end in time, the answer is that nobody knows.
+// Transfer returns the new leader even if the election takes longer than the Raft library waits for
+// it. A client that was told that the transfer had failed would retry, and leadership would move
+// twice. If the election takes even longer, Transfer reports an unknown outcome.
 func TestTransfer_SlowDisks(t *testing.T) {
 	for write, isKnown := range map[time.Duration]bool{100 * time.Millisecond: true, 250 * time.Millisecond: true, 700 * time.Millisecond: false} {
 		t.Run(write.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := clustertest.New(t, 3, clustertest.Options{Lab: true, Seed: 1})
 				old := c.Leader()
-				time.Sleep(time.Second) // until all have saved the id of the cluster
+				time.Sleep(time.Second) // Wait until all nodes have saved the cluster ID.
 				for _, id := range c.Running() {
-					begin(t, c, id, faults.Fault{Kind: faults.SlowFsync, DelayMillis: write.Milliseconds()})
+					injectFault(t, c, id, faults.Fault{Kind: faults.SlowFsync, DelayMillis: write.Milliseconds()})
 				}
 				start := time.Now()
 				next, err := old.Transfer(ctx, "")
 				if took := time.Since(start); took > 4*time.Second || isUnknown(err) == isKnown || isKnown && err != nil {
-					t.Fatalf("after %v: %v, %v", took, next, err)
+					t.Fatalf("after %v, Transfer returned %v, %v; want a result within 4s whose outcome is known: %v", took, next, err, isKnown)
 				}
 				if leader := c.Leader(others(c, old.ID())...).ID(); isKnown && leader != next.ID {
-					t.Errorf("%s leads, and the answer was %s", leader, next.ID)
+					t.Errorf("%s is the leader, but Transfer returned %s", leader, next.ID)
 				}
 			})
 		})
 	}
 }
 
-// slowWrites starts three nodes, of which n1 leads. One kind of write on n3 takes as long as the
-// returned delay says.
+// slowWrites starts three nodes with n1 as the leader. Writes of the given kind on n3 take as many
+// nanoseconds as the test stores in the returned variable.
 func slowWrites(t *testing.T, kind clustertest.Write) (*clustertest.Cluster, *cluster.Node, *atomic.Int64) {
 	c := clustertest.Prepare(t, 3, clustertest.Options{})
 	delay := new(atomic.Int64)
@@ -59,8 +59,8 @@ func slowWrites(t *testing.T, kind clustertest.Write) (*clustertest.Cluster, *cl
 	return c, n1, delay
 }
 
-// keepRenewing renews a grant at the leader for that long, and returns the longest time between two
-// successful renewals. It fails the test if the grant is lost.
+// keepRenewing renews a grant at the given interval until total has passed. It returns the longest
+// time between two successful renewals, and fails the test if the grant is lost.
 func keepRenewing(t *testing.T, leader *cluster.Node, name string, g *lease.Grant, every, total time.Duration) (longest time.Duration) {
 	t.Helper()
 	for last, end := time.Now(), time.Now().Add(total); time.Now().Before(end); time.Sleep(every) {
@@ -68,14 +68,15 @@ func keepRenewing(t *testing.T, leader *cluster.Node, name string, g *lease.Gran
 		if longest = max(longest, time.Since(last)); err == nil {
 			last = time.Now()
 		} else if !isUnavailable(err, cluster.Transferring) {
-			t.Errorf("after %v without a renewal: %v", time.Since(last), err)
+			t.Errorf("%v after the last successful renewal, a renewal returned %v", time.Since(last), err)
 			break
 		}
 	}
 	return longest
 }
 
-// n3 responds to probes and heartbeats, but its disk is busy.
+// n3 responds to probes and heartbeats, but its disk is busy. The leader must refuse a transfer to
+// n3 without interrupting renewals.
 func TestTransfer_OnlyToANodeThatConfirmsEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, n1, delay := slowWrites(t, clustertest.WriteLog)
@@ -87,12 +88,12 @@ func TestTransfer_OnlyToANodeThatConfirmsEntries(t *testing.T) {
 		transfers.Go(func() {
 			for range 2 {
 				if _, err := n1.Transfer(ctx, "n3"); !asError(err, new(*cluster.Unsafe)) {
-					t.Errorf("the transfer to n3 returned %v", err)
+					t.Errorf("the transfer to n3 returned %v, want an Unsafe error", err)
 				}
 			}
 		})
 		if gap := keepRenewing(t, n1, "job", g, 100*time.Millisecond, 4*time.Second); gap > 150*time.Millisecond {
-			t.Errorf("renewals were refused for %v", gap)
+			t.Errorf("renewals were refused for %v, want at most 150ms between them", gap)
 		}
 		transfers.Wait()
 		if next, err := n1.Transfer(ctx, ""); err != nil || next.ID != "n2" {
@@ -101,7 +102,8 @@ func TestTransfer_OnlyToANodeThatConfirmsEntries(t *testing.T) {
 	})
 }
 
-// The request that tells n3 to start an election is lost.
+// The TimeoutNow request, which tells n3 to start an election, is lost. The leader refuses renewals
+// during the transfer, so it must not expire leases during that time.
 func TestTransfer_Failed_KeepsLeasesAndResumesWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeoutNow = 3 // the first byte of that request in the library's protocol
@@ -114,7 +116,7 @@ func TestTransfer_Failed_KeepsLeasesAndResumesWrites(t *testing.T) {
 		var transfers sync.WaitGroup
 		transfers.Go(func() {
 			if _, err := n1.Transfer(ctx, "n3"); !isUnknown(err) {
-				t.Errorf("the transfer returned %v", err)
+				t.Errorf("the transfer returned %v, want an unknown outcome", err)
 			}
 		})
 		gap := keepRenewing(t, n1, "job", g, 300*time.Millisecond, 8*time.Second)
@@ -126,7 +128,8 @@ func TestTransfer_Failed_KeepsLeasesAndResumesWrites(t *testing.T) {
 	})
 }
 
-// n3 needs longer to save its term than the leader waits for it. A second successor would depose n3.
+// n3 takes longer to save its term than the leader waits for it. The leader must not try a second
+// successor, which would depose n3.
 func TestTransfer_SlowCandidate_GetsNoRival(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, n1, delay := slowWrites(t, clustertest.WriteTerm)
@@ -136,7 +139,7 @@ func TestTransfer_SlowCandidate_GetsNoRival(t *testing.T) {
 		n1.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
 		time.Sleep(time.Millisecond)
 		if next, err := n1.Transfer(ctx, ""); err == nil && next.ID != "n3" {
-			t.Errorf("the transfer went to %s", next.ID)
+			t.Errorf("the transfer went to %s, want n3", next.ID)
 		}
 		if s := c.Leader().Status(); s.ID != "n3" || s.Term != term+1 {
 			t.Errorf("%s leads in term %d, want n3 in term %d", s.ID, s.Term, term+1)
@@ -156,20 +159,20 @@ func TestTransfer_UnderLoad_LeavesNoWriteInDoubt(t *testing.T) {
 				time.Sleep(time.Duration(i) * time.Millisecond)
 				_, err := n1.Acquire(ctx, acquire(fmt.Sprint("job/", i), "h", "1", time.Hour))
 				if err != nil && !isUnavailable(err) && !isNotLeader(err) {
-					t.Errorf("request %d: %v", i, err)
+					t.Errorf("request %d returned %v, want a grant, Unavailable or NotLeader", i, err)
 				}
 			})
 		}
 		time.Sleep(50 * time.Millisecond)
 		if next, err := n1.Transfer(ctx, "n3"); err != nil || next.ID != "n3" {
-			t.Errorf("the transfer returned %v, %v", next, err)
+			t.Errorf("the transfer returned %v, %v; want n3", next, err)
 		}
 		clients.Wait()
 	})
 }
 
-// The library would block permanently in a second transfer to a node that lacks entries, and refuse
-// all entries when this node is elected again.
+// Without our workaround, the Raft library blocks permanently in a second transfer to a node that
+// lacks entries, and refuses all entries when the same leader is elected again.
 func TestTransfer_ToALaggingNode_DoesNotBlockLaterTerms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -193,7 +196,8 @@ func TestTransfer_ToALaggingNode_DoesNotBlockLaterTerms(t *testing.T) {
 	})
 }
 
-// The leader's pending writes take longer than a successor has for its confirmation.
+// The leader's own pending writes take longer than a successor is given to confirm the log. That
+// time must not count against the successor.
 func TestTransfer_FromSlowLeader_Succeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -206,7 +210,7 @@ func TestTransfer_FromSlowLeader_Succeeds(t *testing.T) {
 			synctest.Wait() // Each command gets its own write.
 		}
 		if _, err := n1.Transfer(ctx, "n2"); err != nil && !isUnknown(err) {
-			t.Fatalf("the transfer returned %v", err)
+			t.Fatalf("the transfer returned %v, want success or an unknown outcome", err)
 		}
 		c.Leader("n2")
 	})
@@ -225,7 +229,7 @@ func TestTransfer_UnderSustainedLoad_ReachesDistantSuccessor(t *testing.T) {
 			clients.Go(func() {
 				time.Sleep(time.Duration(i) * 10 * time.Millisecond)
 				if _, err := n1.Acquire(ctx, acquire(fmt.Sprint("job/", i), "h", "1", time.Hour)); isUnknown(err) {
-					t.Errorf("request %d: %v", i, err)
+					t.Errorf("request %d has an unknown outcome: %v", i, err)
 				}
 			})
 		}
@@ -259,8 +263,9 @@ func TestTransfer_DuringAnotherTransfer_IsRefused(t *testing.T) {
 	})
 }
 
-// One follower cannot reach the other, as with an outdated DNS record. It could win with the vote of
-// the leader that stops, and its newer log would then prevent the election of the other follower.
+// One follower cannot connect to the other because of an outdated DNS record, so the stopping leader
+// must not choose it. That follower would win with the leader's vote, but could commit nothing after
+// the leader has stopped, and its newer log would prevent the election of the other follower.
 func TestStepDown_PrefersASuccessorThatReachesAMajority(t *testing.T) {
 	for _, ids := range [][2]string{{"n2", "n3"}, {"n3", "n2"}} {
 		synctest.Test(t, func(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"leasehold/lease"
 )
 
-// Whoever does not know what became of a request may look it up: what is not there by
-// then never comes.
+// After an unknown outcome, a client can look up what happened. The result must be final: a lookup
+// must not report a request as absent if that request can still take effect.
 func TestNode_LookUp_AfterAnUnknownOutcome(t *testing.T) {
 	write := func(n *cluster.Node) error {
 		_, err := n.Write(ctx, lease.Write{Register: "r", Value: "v"})
@@ -23,7 +23,7 @@ func TestNode_LookUp_AfterAnUnknownOutcome(t *testing.T) {
 		reg, _, err := n.Register(ctx, "r", cluster.Linearizable)
 		return reg != nil, err
 	}
-	ask := func(n *cluster.Node) error {
+	acquireLease := func(n *cluster.Node) error {
 		_, err := n.Acquire(ctx, acquire("l", "h", "lost", time.Hour))
 		return err
 	}
@@ -38,8 +38,8 @@ func TestNode_LookUp_AfterAnUnknownOutcome(t *testing.T) {
 		look func(*cluster.Node) (bool, error)
 	}{
 		"register":                {write, written},
-		"request":                 {ask, lookUp(cluster.RequestQuery{ID: "lost"})},
-		"request of a known name": {ask, lookUp(cluster.RequestQuery{ID: "lost", Name: "l"})},
+		"request":                 {acquireLease, lookUp(cluster.RequestQuery{ID: "lost"})},
+		"request of a known name": {acquireLease, lookUp(cluster.RequestQuery{ID: "lost", Name: "l"})},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -58,23 +58,23 @@ func TestNode_LookUp_AfterAnUnknownOutcome(t *testing.T) {
 				time.Sleep(time.Second)
 				stall.Store(int64(3 * time.Second))
 				if err := test.do(n); !isUnknown(err) {
-					t.Fatalf("the outcome is %v, want it unknown", err)
+					t.Fatalf("the request returned %v, want an unknown outcome", err)
 				}
 				stall.Store(0)
-				if there, err := test.look(n); err == nil && !there {
-					t.Error("it is not there, and comes later")
+				if found, err := test.look(n); err == nil && !found {
+					t.Error("the lookup found nothing, although the request can still take effect")
 				} else if err != nil && !isUnavailable(err, cluster.NoQuorum) {
-					t.Errorf("as long as nobody knows: %v", err)
+					t.Errorf("while the write was pending, the lookup returned %v, want no_quorum", err)
 				}
-				c.Until("it is there", func() bool { there, err := test.look(n); return err == nil && there })
+				c.Until("the lookup finds the request", func() bool { found, err := test.look(n); return err == nil && found })
 			})
 		})
 	}
 }
 
-// A token that no grant can have is refused before it gets into the log, since a register
-// that had taken it would refuse every real one for good. A leader that may have been
-// replaced does not judge: its successor may have granted more.
+// A write with a token above the last log index is refused without a log entry, because a register
+// that accepted it would refuse every real token afterwards. A deposed leader must not call a token
+// invalid, because its successor may have granted it.
 func TestNode_Write_TokenOfNoGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -83,11 +83,11 @@ func TestNode_Write_TokenOfNoGrant(t *testing.T) {
 		for _, token := range []uint64{before + 1, uint64(time.Now().UnixMilli()), 1<<64 - 1} {
 			var field *lease.FieldError
 			if _, err := n.Write(ctx, write("r", "v", token, "")); !asError(err, &field) || field.Field != "token" {
-				t.Errorf("token %d: %v", token, err)
+				t.Errorf("a write with token %d returned %v, want a FieldError for the token", token, err)
 			}
 		}
 		if after := n.Status().LastIndex; after != before {
-			t.Errorf("the log went from %d to %d", before, after)
+			t.Errorf("the refused writes extended the log from index %d to %d", before, after)
 		}
 		g := mustAcquire(t, n, acquire("l", "h", "1", time.Hour))
 		mustWrite(t, n, write("r", "v", g.Token, ""))
@@ -98,7 +98,7 @@ func TestNode_Write_TokenOfNoGrant(t *testing.T) {
 			g = mustAcquire(t, next, acquire(fmt.Sprint("l/", i), "h", "1", time.Hour))
 		}
 		if _, err := n.Write(ctx, write("r", "v", g.Token, "")); !isUnavailable(err) && !isNotLeader(err) {
-			t.Errorf("a leader that was replaced says %v to a token of its successor", err)
+			t.Errorf("the deposed leader returned %v for a token of its successor, want Unavailable or NotLeader", err)
 		}
 	})
 }

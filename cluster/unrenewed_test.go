@@ -11,19 +11,21 @@ import (
 	"leasehold/lease"
 )
 
-// setValue renews the grant g of the lease "l" with a value.
+// setValue returns a command that renews the grant g of the lease "l" and sets its value.
 func setValue(g *lease.Grant, value string) lease.Renew {
 	return lease.Renew{Name: "l", Holder: g.Holder, Token: g.Token, Value: &value}
 }
 
-// setValueSince is setValue on the condition that g was not renewed after an index.
+// setValueSince is like setValue, but the renewal is refused if g has been renewed after the index
+// since.
 func setValueSince(g *lease.Grant, value string, since uint64) lease.Renew {
 	c := setValue(g, value)
 	c.UnrenewedSince = &since
 	return c
 }
 
-// expectOvertaken checks that err names the latest renewal of "l", whose value is still "new".
+// expectOvertaken checks that err is a RenewedError with the index of the latest renewal of "l", and
+// that the lease still has the value "new".
 func expectOvertaken(t *testing.T, n *cluster.Node, err error) {
 	t.Helper()
 	view, _, readErr := n.Lease(ctx, "l", cluster.Linearizable)
@@ -52,7 +54,7 @@ func TestConditionalRenewal_SeesEarlierEntriesOfItsBatch(t *testing.T) {
 				g := mustAcquire(t, n, first)
 				results, err := n.Batch(ctx, []lease.Command{earlier(g), setValueSince(g, "old", g.Token)})
 				if err != nil || results[0].Err != nil {
-					t.Fatalf("got %+v, %v", results, err)
+					t.Fatalf("the batch returned %+v, %v; want its first command to succeed", results, err)
 				}
 				expectOvertaken(t, n, results[1].Err)
 			})

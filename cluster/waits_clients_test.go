@@ -14,7 +14,7 @@ import (
 	"leasehold/lease"
 )
 
-// checkNeverHeld fails the test if the log shows a grant to that holder.
+// checkNeverHeld fails the test if a node knows of a live or ended grant to the holder.
 func checkNeverHeld(t *testing.T, n *cluster.Node, holder string) {
 	t.Helper()
 	n.Machine().View(func(table *lease.Table) {
@@ -31,8 +31,7 @@ func checkNeverHeld(t *testing.T, n *cluster.Node, holder string) {
 	})
 }
 
-// A client that closes its connection is out of the queue after a commit, and the
-// lease goes to the next.
+// A client that disconnects is removed from the queue, and the lease goes to the next waiter.
 func TestNode_Wait_ClientGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -40,7 +39,7 @@ func TestNode_Wait_ClientGone(t *testing.T) {
 		a := mustAcquire(t, n, acquire("l", "a", "r", time.Hour))
 		b := wait(n, waitFor("l", "b", time.Hour, time.Minute))
 		d := wait(n, waitFor("l", "d", time.Hour, time.Minute))
-		b.hangUp()
+		b.disconnect()
 		time.Sleep(20 * time.Millisecond)
 		if q := queueOf(n, "l"); !slices.Equal(q, []string{"d"}) {
 			t.Fatalf("the queue is %v, want d alone", q)
@@ -51,8 +50,8 @@ func TestNode_Wait_ClientGone(t *testing.T) {
 	})
 }
 
-// A client that disconnects around the time of its grant loses its position or keeps the grant.
-// No grant ends.
+// A client that disconnects around the time of its grant either leaves the queue before the grant,
+// or keeps the grant. A disconnect never ends a grant.
 func TestNode_Wait_Disconnect_NeverEndsAGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -63,7 +62,7 @@ func TestNode_Wait_Disconnect_NeverEndsAGrant(t *testing.T) {
 			name := fmt.Sprint("l/", i)
 			a := mustAcquire(t, n, acquire(name, "a", "r", time.Hour))
 			b := wait(n, waitFor(name, "b", time.Hour, time.Minute))
-			time.AfterFunc(time.Duration(i)*200*time.Microsecond, b.hangUp)
+			time.AfterFunc(time.Duration(i)*200*time.Microsecond, b.disconnect)
 			time.Sleep(3 * time.Millisecond)
 			mustRelease(t, n, name, a)
 			<-b.done
@@ -84,15 +83,15 @@ func TestNode_Wait_Disconnect_NeverEndsAGrant(t *testing.T) {
 	})
 }
 
-// Two connections of one queued request are both answered, and it waits for as
-// long as the more patient of them.
+// If two connections wait with the same request, the request stays in the queue for the longer of
+// their wait times, and both connections receive the same grant.
 func TestNode_Wait_TwoConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		n := c.Leader()
 		a := mustAcquire(t, n, acquire("l", "a", "r", time.Hour))
-		hasty, patient := waitFor("l", "b", time.Hour, time.Second), waitFor("l", "b", time.Hour, 5*time.Second)
-		one, two := wait(n, hasty), wait(n, patient)
+		shortWait, longWait := waitFor("l", "b", time.Hour, time.Second), waitFor("l", "b", time.Hour, 5*time.Second)
+		one, two := wait(n, shortWait), wait(n, longWait)
 		if q := queueOf(n, "l"); len(q) != 1 {
 			t.Fatalf("the queue is %v, want b once", q)
 		}
@@ -100,34 +99,35 @@ func TestNode_Wait_TwoConnections(t *testing.T) {
 		two.waits(t)
 		mustRelease(t, n, "l", a)
 		if x, y := one.granted(t), two.granted(t); x.Token != y.Token {
-			t.Errorf("the two got tokens %d and %d", x.Token, y.Token)
+			t.Errorf("the two connections received the tokens %d and %d, want the same token", x.Token, y.Token)
 		}
 	})
 }
 
-// An acquire that does not wait says how things stand if the same request waits
-// elsewhere, and gives up the place if it does not.
-func TestNode_Wait_ThenAskWithoutWaiting(t *testing.T) {
+// A client retries a queued request without a wait time. If another connection is still waiting with
+// that request, the retry is refused and the request stays in the queue. Otherwise the retry removes
+// the request from the queue.
+func TestNode_Wait_RetryWithoutWaitTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		n := c.Leader()
 		mustAcquire(t, n, acquire("l", "a", "r", time.Hour))
-		ask := waitFor("l", "b", time.Hour, time.Minute)
-		b := wait(n, ask)
-		ask.Wait = 0
-		if _, err := n.Acquire(ctx, ask); !errors.Is(err, lease.ErrHeld) {
-			t.Errorf("beside the one that waits: got %v, want held", err)
+		request := waitFor("l", "b", time.Hour, time.Minute)
+		b := wait(n, request)
+		request.Wait = 0
+		if _, err := n.Acquire(ctx, request); !errors.Is(err, lease.ErrHeld) {
+			t.Errorf("while another connection waits, the retry returned %v, want ErrHeld", err)
 		}
 		b.waits(t)
 
-		// Nobody is attached after a change of leader.
+		// After a change of leader, the request is still queued but has no connection.
 		n = transfer(t, c, others(c, n.ID())[0])
 		<-b.done
 		if q := queueOf(n, "l"); !slices.Equal(q, []string{"b"}) {
-			t.Fatalf("after the transfer the queue is %v", q)
+			t.Fatalf("after the transfer the queue is %v, want [b]", q)
 		}
-		if _, err := n.Acquire(ctx, ask); !errors.Is(err, cluster.ErrWaitTimeout) && !errors.Is(err, lease.ErrHeld) {
-			t.Errorf("alone: got %v, want the wait to be over", err)
+		if _, err := n.Acquire(ctx, request); !errors.Is(err, cluster.ErrWaitTimeout) && !errors.Is(err, lease.ErrHeld) {
+			t.Errorf("with no other connection, the retry returned %v, want ErrWaitTimeout or ErrHeld", err)
 		}
 		time.Sleep(20 * time.Millisecond)
 		if q := queueOf(n, "l"); len(q) != 0 {
@@ -136,28 +136,28 @@ func TestNode_Wait_ThenAskWithoutWaiting(t *testing.T) {
 	})
 }
 
-// When the more patient connection leaves, the request waits no longer than the
-// one that stays.
-func TestNode_Wait_PatientConnectionLeaves(t *testing.T) {
+// When the connection with the longer wait time closes, the request times out after the wait time of
+// the remaining connection.
+func TestNode_Wait_LongerWaitingConnectionLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		n := c.Leader()
 		mustAcquire(t, n, acquire("l", "a", "r", time.Hour))
 		begun := time.Now()
-		patient := wait(n, waitFor("l", "b", time.Hour, time.Minute))
-		hasty := wait(n, waitFor("l", "b", time.Hour, 2*time.Second))
+		longWait := wait(n, waitFor("l", "b", time.Hour, time.Minute))
+		shortWait := wait(n, waitFor("l", "b", time.Hour, 2*time.Second))
 		time.Sleep(time.Second)
-		patient.hangUp()
-		hasty.refused(t, cluster.ErrWaitTimeout)
+		longWait.disconnect()
+		shortWait.refused(t, cluster.ErrWaitTimeout)
 		if took := time.Since(begun); took > 2200*time.Millisecond {
-			t.Errorf("answered after %v", took)
+			t.Errorf("the request timed out after %v, want 2s", took)
 		}
 	})
 }
 
-// A client that hangs up and comes back with the same request starts afresh: it
-// has the place that it has then, and is granted once.
-func TestNode_Wait_BackWhileBeingAbandoned(t *testing.T) {
+// A client disconnects, and retries the same request while the leader is still removing it from the
+// queue. The retry waits in the queue, and gets the lease exactly once.
+func TestNode_Wait_RetryDuringRemovalFromQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		n := c.Leader()
@@ -165,11 +165,11 @@ func TestNode_Wait_BackWhileBeingAbandoned(t *testing.T) {
 		for i := range 200 {
 			name := fmt.Sprint("l/", i)
 			a := mustAcquire(t, n, acquire(name, "a", "r", time.Hour))
-			ask := waitFor(name, "b", time.Hour, time.Minute)
-			one := wait(n, ask)
-			one.hangUp()
+			request := waitFor(name, "b", time.Hour, time.Minute)
+			one := wait(n, request)
+			one.disconnect()
 			time.Sleep(rand.N(10 * time.Millisecond))
-			two := wait(n, ask)
+			two := wait(n, request)
 			two.waits(t)
 			if rand.N(2) == 0 {
 				time.Sleep(10 * time.Millisecond)
@@ -179,7 +179,7 @@ func TestNode_Wait_BackWhileBeingAbandoned(t *testing.T) {
 			g := two.granted(t)
 			mustRelease(t, n, name, g)
 			if h := holderOf(n, name); h != "" {
-				t.Fatalf("round %d: the lease is held by %q", i, h)
+				t.Fatalf("round %d: after the release the lease is held by %q, want it to be free", i, h)
 			}
 		}
 	})

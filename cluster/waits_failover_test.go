@@ -12,9 +12,9 @@ import (
 	"leasehold/cluster/clustertest"
 )
 
-// Whoever waits on a node that loses leadership is told at once who leads now,
-// keeps its place there, and is granted in its turn. Who does not come back
-// within the grace is taken out of the queue.
+// When a node loses its leadership, it promptly tells its waiting clients to retry. A client that
+// retries at the new leader keeps its position in the queue. A client that does not retry within the
+// grace period is removed from the queue.
 func TestCluster_Wait_LeaderChange(t *testing.T) {
 	for _, how := range []string{"crash", "transfer", "stop", "isolate"} {
 		t.Run(how, func(t *testing.T) {
@@ -46,27 +46,28 @@ func TestCluster_Wait_LeaderChange(t *testing.T) {
 					<-w.done
 					var queued *cluster.Queued
 					if how == "crash" || isUnknown(w.err) {
-						continue // its client has got no answer at all
+						continue // This client cannot know whether its request is queued.
 					}
 					if !errors.As(w.err, &queued) {
-						t.Fatalf("%s: got %v, want to be told that its place is kept", w.Holder, w.err)
+						t.Fatalf("%s: got %v, want a Queued error", w.Holder, w.err)
 					}
-					if how == "transfer" && !isNotLeader(w.err) { // the others had no time to hear of it
-						t.Errorf("%s was not told who leads now: %v", w.Holder, w.err)
+					if how == "transfer" && !isNotLeader(w.err) { // In the other cases, the node may not know the new leader yet.
+						t.Errorf("%s: got %v, want the error to name the new leader", w.Holder, w.err)
 					}
 				}
-				if told := time.Since(lost); told > 4*time.Second {
-					t.Errorf("told after %v", told)
+				if took := time.Since(lost); took > 4*time.Second {
+					t.Errorf("the waiters received their responses after %v, want at most 4s", took)
 				}
 
-				// The odd ones come back, last first, which does not matter.
+				// The odd-numbered clients retry in reverse order, which must not change their
+				// positions.
 				back := make(map[int]*waiting)
 				for i := 9; i > 0; i -= 2 {
 					back[i] = wait(n, queue[i].Acquire)
 				}
 				time.Sleep(5 * time.Second)
 				if q := queueOf(n, "l"); !slices.Equal(q, []string{"w1", "w3", "w5", "w7", "w9"}) {
-					t.Fatalf("5 s after the change the queue is %v", q)
+					t.Fatalf("5 s after the change the queue is %v, want the clients that retried, in their original order", q)
 				}
 				for i := 1; i < 10; i += 2 {
 					mustRelease(t, n, "l", g)
@@ -77,8 +78,8 @@ func TestCluster_Wait_LeaderChange(t *testing.T) {
 	}
 }
 
-// A waiter that is granted after a failover may learn of its grant from a read, and never return
-// to the queue. The grant lasts for its TTL, and no longer.
+// A waiter that gets the lease after a failover may learn of its grant from a read, and never retry
+// its acquire. The grant lasts for its TTL, and no longer.
 func TestCluster_Wait_GrantFoundByReadingLastsItsTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -95,13 +96,13 @@ func TestCluster_Wait_GrantFoundByReadingLastsItsTTL(t *testing.T) {
 		wait(n, b.Acquire).granted(t)
 		time.Sleep(2 * time.Second)
 		if h := holderOf(n, "l"); h != "" {
-			t.Errorf("after the TTL the lease is held by %q", h)
+			t.Errorf("after the TTL the lease is held by %q, want it to be free", h)
 		}
 	})
 }
 
-// A node that starts again sees each grant of its log once more. Those that ended long
-// ago are nobody's concern: the log stays as it is.
+// A restarted node replays every grant in its log. It must not propose Abandon entries for former
+// waiters whose grants have already ended.
 func TestNode_Wait_EndedBeforeTheRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
@@ -112,7 +113,7 @@ func TestNode_Wait_EndedBeforeTheRestart(t *testing.T) {
 			if i%2 == 0 {
 				mustRelease(t, n, "l", g)
 			} else {
-				time.Sleep(4 * time.Second) // it expires
+				time.Sleep(4 * time.Second) // The grant expires.
 			}
 			g = next.granted(t)
 		}
@@ -127,7 +128,7 @@ func TestNode_Wait_EndedBeforeTheRestart(t *testing.T) {
 		}
 		for _, e := range page.Entries {
 			if e.Kind == "abandon" {
-				t.Errorf("entry %d is %+v", e.Index, e.Command)
+				t.Errorf("entry %d is %+v, want no Abandon entry", e.Index, e.Command)
 			}
 		}
 	})

@@ -16,17 +16,16 @@ import (
 	"leasehold/lease"
 )
 
-// waiting is an acquire that waits on a node, as an HTTP handler makes it.
+// waiting is an acquire that blocks on a node in its own goroutine, as it would in an HTTP handler.
 type waiting struct {
 	lease.Acquire
-	hangUp context.CancelFunc // the client closes its connection
-	done   chan struct{}
-	out    cluster.Outcome
-	err    error
+	disconnect context.CancelFunc // simulates that the client closes its connection
+	done       chan struct{}
+	out        cluster.Outcome
+	err        error
 }
 
-// wait starts an acquire that waits and returns once nothing more happens in the
-// bubble, so that it is in the queue if it is to get there.
+// wait starts an acquire, and returns after the request has had time to enter the queue.
 func wait(n *cluster.Node, c lease.Acquire) *waiting {
 	w := startWaiting(n, c)
 	synctest.Wait()
@@ -38,7 +37,7 @@ func wait(n *cluster.Node, c lease.Acquire) *waiting {
 func startWaiting(n *cluster.Node, c lease.Acquire) *waiting {
 	w := &waiting{Acquire: c, done: make(chan struct{})}
 	var ctx context.Context
-	ctx, w.hangUp = context.WithCancel(context.Background())
+	ctx, w.disconnect = context.WithCancel(context.Background())
 	go func() {
 		defer close(w.done)
 		w.out, w.err = n.Acquire(ctx, c)
@@ -46,53 +45,54 @@ func startWaiting(n *cluster.Node, c lease.Acquire) *waiting {
 	return w
 }
 
-// granted fails the test unless the acquire has been granted, and returns its
-// grant.
+// granted fails the test unless the acquire has already succeeded, and returns the grant.
 func (w *waiting) granted(t *testing.T) *lease.Grant {
 	t.Helper()
 	synctest.Wait()
 	select {
 	case <-w.done:
 	default:
-		t.Fatalf("%s still waits for %s", w.Holder, w.Name)
+		t.Fatalf("%s is still waiting for %s, want a grant", w.Holder, w.Name)
 	}
 	if w.err != nil {
-		t.Fatalf("%s waits for %s: %v", w.Holder, w.Name, w.err)
+		t.Fatalf("the acquire by %s of %s returned %v, want a grant", w.Holder, w.Name, w.err)
 	}
 	g := w.out.Result.Lease.Grant
 	if g.Holder != w.Holder || g.RequestID != w.RequestID {
-		t.Fatalf("%s was answered with the grant of %s (%s)", w.Holder, g.Holder, g.RequestID)
+		t.Fatalf("%s received the grant of %s (request %s)", w.Holder, g.Holder, g.RequestID)
 	}
 	return g
 }
 
-// waits fails the test if the acquire has been answered.
+// waits fails the test if the acquire has returned.
 func (w *waiting) waits(t *testing.T) {
 	t.Helper()
 	synctest.Wait()
 	select {
 	case <-w.done:
-		t.Fatalf("%s waits for %s no longer: %v, %v", w.Holder, w.Name, w.out.Result.Lease, w.err)
+		t.Fatalf("the acquire by %s of %s returned %v, %v; want it to be still waiting", w.Holder, w.Name, w.out.Result.Lease, w.err)
 	default:
 	}
 }
 
-// refused waits for the answer and fails the test unless it is that refusal.
+// refused waits until the acquire returns, and fails the test unless it was refused with the given
+// error.
 func (w *waiting) refused(t *testing.T, want error) *cluster.Refusal {
 	t.Helper()
 	<-w.done
 	var refusal *cluster.Refusal
 	if !errors.As(w.err, &refusal) || !errors.Is(w.err, want) {
-		t.Fatalf("%s waits for %s: got %v, want %v", w.Holder, w.Name, w.err, want)
+		t.Fatalf("the acquire by %s of %s returned %v, want %v", w.Holder, w.Name, w.err, want)
 	}
 	return refusal
 }
 
+// waitFor returns an acquire command with a wait time. Its request ID depends only on the holder.
 func waitFor(name, holder string, ttl, wait time.Duration) lease.Acquire {
 	return lease.Acquire{Name: name, Holder: holder, RequestID: "q-" + holder, TTL: ttl, Wait: wait}
 }
 
-// queueOf lists the holders in the queue of a lease in a node's own state.
+// queueOf returns the holder names of a lease's waiters, from a node's local state.
 func queueOf(n *cluster.Node, name string) (holders []string) {
 	n.Machine().View(func(t *lease.Table) {
 		for w := range t.WaitersOf(name) {
@@ -111,8 +111,8 @@ func holderOf(n *cluster.Node, name string) (holder string) {
 	return holder
 }
 
-// Waiters are granted in the order in which they were queued, each in the entry
-// that released the lease before.
+// Waiters get the lease in the order in which they joined the queue. The entry that releases one
+// grant also makes the next grant.
 func TestNode_Wait_FirstComeFirstServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -137,8 +137,7 @@ func TestNode_Wait_FirstComeFirstServed(t *testing.T) {
 	})
 }
 
-// A waiter behind a silent holder is granted when that one's TTL is over, and has
-// its own full TTL from then on.
+// When the holder's TTL expires, the first waiter gets the lease with its own full TTL.
 func TestNode_Wait_ExpiryHandsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -152,7 +151,7 @@ func TestNode_Wait_ExpiryHandsOver(t *testing.T) {
 			t.Errorf("granted after %v, want 5s", after)
 		}
 		if left := b.out.Remaining; left < 2990*time.Millisecond || left > 3*time.Second {
-			t.Errorf("the waited grant has %v left, want its full TTL of 3s", left)
+			t.Errorf("the waiter's grant has %v left, want its full TTL of 3s", left)
 		}
 		time.Sleep(3*time.Second + 60*time.Millisecond)
 		if h := holderOf(n, "l"); h != "" {
@@ -161,7 +160,8 @@ func TestNode_Wait_ExpiryHandsOver(t *testing.T) {
 	})
 }
 
-// A wait that is over is a refusal, and that request never holds the lease.
+// A waiter whose wait time has passed is refused and removed from the queue. It does not get the
+// lease later.
 func TestNode_Wait_Timeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -174,7 +174,7 @@ func TestNode_Wait_Timeout(t *testing.T) {
 			t.Errorf("refused after %v, want 2s", after)
 		}
 		if g := refusal.Result.Lease.Grant; g.Holder != "a" || refusal.RetryAfter < 27*time.Second {
-			t.Errorf("the refusal shows %v, to be asked again after %v", g, refusal.RetryAfter)
+			t.Errorf("the refusal shows the grant %v and RetryAfter %v, want the grant of a and its remaining time", g, refusal.RetryAfter)
 		}
 		if q := queueOf(n, "l"); len(q) != 0 {
 			t.Errorf("still queued: %v", q)
@@ -185,7 +185,7 @@ func TestNode_Wait_Timeout(t *testing.T) {
 	})
 }
 
-// Queues are bounded, and repeating a request that waits needs no room.
+// A full queue refuses new waiters, but accepts a retry of a request that is already queued.
 func TestNode_Wait_TooManyWaiters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.MaxWaiters = 2 }})
@@ -195,42 +195,42 @@ func TestNode_Wait_TooManyWaiters(t *testing.T) {
 		_, err := n.Acquire(ctx, waitFor("l", "e", time.Hour, time.Minute))
 		var limit *cluster.LimitError
 		if !errors.As(err, &limit) || limit.Code != "too_many_waiters" {
-			t.Errorf("the third waiter: got %v", err)
+			t.Errorf("the third waiter got %v, want too_many_waiters", err)
 		}
 		again := wait(n, d.Acquire)
 		again.waits(t)
 		for _, w := range []*waiting{b, d, again} {
-			w.hangUp()
+			w.disconnect()
 			<-w.done
 		}
 	})
 }
 
-// A holder that has been restarted takes over its own lease, which needs no place in the
-// queue, and neither does a request that is over: a full one is no reason to refuse them.
-func TestNode_Wait_FullQueue_NeedsNoPlace(t *testing.T) {
+// A full queue does not affect requests that will not join it: a retry of a request whose grant has
+// ended, and a holder's reclaim of its own lease.
+func TestNode_Wait_FullQueue_DoesNotAffectRequestsThatNeedNoPosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.MaxWaiters = 1 }})
 		n := c.Leader()
 		mustRelease(t, n, "l", mustAcquire(t, n, acquire("l", "a", "over", time.Hour)))
 		mustAcquire(t, n, acquire("l", "a", "1", time.Hour))
 		b := wait(n, waitFor("l", "b", time.Hour, time.Minute))
-		over := waitFor("l", "a", time.Hour, 10*time.Second)
-		over.RequestID = "over"
-		if _, err := n.Acquire(ctx, over); !errors.Is(err, lease.ErrRequestEnded) {
-			t.Errorf("a request that has ended: %v", err)
+		ended := waitFor("l", "a", time.Hour, 10*time.Second)
+		ended.RequestID = "over"
+		if _, err := n.Acquire(ctx, ended); !errors.Is(err, lease.ErrRequestEnded) {
+			t.Errorf("a retry of an ended request returned %v, want ErrRequestEnded", err)
 		}
 		again := waitFor("l", "a", time.Hour, 10*time.Second)
 		again.Reclaim = true
 		if _, err := n.Acquire(ctx, again); err != nil {
-			t.Errorf("the holder reclaims its lease, ready to wait: %v", err)
+			t.Errorf("the holder's reclaim with a wait time returned %v, want a grant", err)
 		}
 		b.waits(t)
-		b.hangUp()
+		b.disconnect()
 	})
 }
 
-// A node that stops without a successor answers those who wait.
+// A leader that steps down without a successor still responds to its waiting clients.
 func TestNode_Wait_StopsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
@@ -242,13 +242,13 @@ func TestNode_Wait_StopsAlone(t *testing.T) {
 		}
 		<-b.done
 		if !isUnavailable(b.err, cluster.Transferring) {
-			t.Errorf("got %v", b.err)
+			t.Errorf("the waiting acquire returned %v, want Unavailable with the reason transferring", b.err)
 		}
 	})
 }
 
-// Queues in random traffic with crashes: nobody is forgotten, nobody is granted
-// twice, and grants follow the order of the queue entries.
+// Thirty clients compete for one lease while the leader crashes every few seconds. Every client
+// eventually gets the lease in each of its rounds.
 func TestCluster_Wait_Storm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -260,9 +260,9 @@ func TestCluster_Wait_Storm(t *testing.T) {
 		for i := range clients {
 			all.Go(func() {
 				for r := range rounds {
-					ask := waitFor("l", fmt.Sprint("w", i), 2*time.Second, 5*time.Minute)
-					ask.RequestID = fmt.Sprint(i, "-", r)
-					g := persist(t, c, ask)
+					request := waitFor("l", fmt.Sprint("w", i), 2*time.Second, 5*time.Minute)
+					request.RequestID = fmt.Sprint(i, "-", r)
+					g := acquireUntilGranted(t, c, request)
 					if g == nil {
 						return
 					}
@@ -307,8 +307,8 @@ func TestCluster_Wait_Storm(t *testing.T) {
 	})
 }
 
-// persist asks whoever leads, with the same request id, until it is granted.
-func persist(t *testing.T, c *clustertest.Cluster, ask lease.Acquire) *lease.Grant {
+// acquireUntilGranted retries an acquire at the current leader until it is granted.
+func acquireUntilGranted(t *testing.T, c *clustertest.Cluster, request lease.Acquire) *lease.Grant {
 	deadline := time.Now().Add(6 * time.Minute)
 	for time.Now().Before(deadline) {
 		for _, id := range []string{"n1", "n2", "n3"} {
@@ -316,22 +316,23 @@ func persist(t *testing.T, c *clustertest.Cluster, ask lease.Acquire) *lease.Gra
 			if n == nil || n.Status().Role != cluster.Leader {
 				continue
 			}
-			out, err := n.Acquire(ctx, ask)
+			out, err := n.Acquire(ctx, request)
 			switch {
 			case err == nil:
 				return out.Result.Lease.Grant
 			case errors.Is(err, lease.ErrRequestEnded):
-				// The leader died with the answer, and the grant ran out meanwhile.
-				ask.RequestID += "+"
+				// The response was lost in a crash and the grant has expired, so use a new request
+				// ID.
+				request.RequestID += "+"
 			}
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	t.Errorf("%s was never granted", ask.Holder)
+	t.Errorf("%s did not get the lease within six minutes", request.Holder)
 	return nil
 }
 
-// release tries until somebody has released the grant or says that it is over.
+// release retries a release on all nodes until it succeeds or the state machine refuses it.
 func release(c *clustertest.Cluster, name string, g *lease.Grant) {
 	for range 500 {
 		for _, id := range []string{"n1", "n2", "n3"} {

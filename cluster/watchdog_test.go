@@ -30,7 +30,7 @@ func (p *port) options() clustertest.Options {
 	return clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.Network = portNetwork{cfg.Network, p} }}
 }
 
-// set changes the port and breaks the existing connections to it.
+// set closes or opens the port. In both cases it breaks the existing connections to the port.
 func (p *port) set(closed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,16 +91,16 @@ func TestLeader_BehindAClosedPort_StepsDown(t *testing.T) {
 		begun := time.Now()
 		time.Sleep(time.Second)
 		if err := c.Node("n2").Ready(); err == nil || !strings.Contains(err.Error(), "does not respond") {
-			t.Errorf("the readiness of a follower is %v", err)
+			t.Errorf("Ready on a follower returned %v, want an error that the leader does not respond", err)
 		}
 		next := c.Leader("n2", "n3")
 		if took := time.Since(begun); took > 12*time.Second+cluster.DefaultConfig().FailoverBound() {
-			t.Errorf("another node served after %v", took)
+			t.Errorf("another node served after %v, want at most 12s plus the failover bound", took)
 		}
 		mustRenew(t, next, "job", g)
 		mustKeepLeading(t, next)
 		if err := n1.Ready(); err == nil || !strings.Contains(err.Error(), "can reach n1") {
-			t.Errorf("the readiness of n1 is %v", err)
+			t.Errorf("Ready on n1 returned %v, want an error that n1 is unreachable", err)
 		}
 
 		p.set(false)
@@ -109,7 +109,8 @@ func TestLeader_BehindAClosedPort_StepsDown(t *testing.T) {
 	})
 }
 
-// No other node could lead, and clients may still be able to reach the leader.
+// The leader stays, because no other node could win an election and clients may still be able to
+// reach it.
 func TestLeader_BehindAClosedPort_StaysIfNobodyCanTakeOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p port
@@ -135,8 +136,8 @@ func TestLeader_BehindAClosedPort_YieldsToAVoterThatItCannotHear(t *testing.T) {
 	})
 }
 
-// Only n3 cannot connect to n1. The majority that n2 is connected to includes n1, which would
-// refuse its vote as soon as it had one entry more than n2.
+// Only n3 cannot connect to n1, and n4 and n5 are down. n2 could win an election only with the vote
+// of n1, which n1 would refuse as soon as it had one entry more than n2. So n1 stays.
 func TestLeader_BehindAClosedPort_StaysIfTheOthersNeedItsVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p port
@@ -202,15 +203,15 @@ func TestLeader_ThatCannotCommit_StepsDown(t *testing.T) {
 		large := acquire("large", "bob", "1", time.Hour)
 		large.Value = strings.Repeat("x", 3000)
 		if _, err := n1.Acquire(ctx, large); !isUnknown(err) {
-			t.Fatalf("the large entry returned %v", err)
+			t.Fatalf("the acquire with a large value returned %v, want an unknown outcome", err)
 		}
 		next := c.Leader("n2", "n3")
 		if took := time.Since(begun); took < 12*time.Second || took > 13*time.Second+cluster.DefaultConfig().FailoverBound() {
-			t.Errorf("another node served after %v", took)
+			t.Errorf("another node served after %v, want between 12s and 13s plus the failover bound", took)
 		}
 		mustRenew(t, next, "job", g)
 
-		// The node refuses to take over until the others have had the time for an election.
+		// n1 refuses to become the leader again until the others have had time for an election.
 		if err := next.TransferUnchecked("n1"); err == nil {
 			t.Error("the withdrawn node accepted a transfer")
 		}
@@ -241,14 +242,15 @@ func TestLeader_ThatCannotCommit_StepsDownWhileAVoterRestarts(t *testing.T) {
 	})
 }
 
-// Every commit takes longer than a stall may last: 9 s on the leader, and then 9 s on a follower.
+// Every commit takes 9 s on the leader and then 9 s on a follower, which together exceeds the limit
+// for a stalled leader. Each write still counts as progress, so the leader stays.
 func TestLeader_SlowDisks_KeepsLeading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Lab: true, Seed: 1})
 		leader := c.Leader()
 		time.Sleep(time.Second)
 		for _, id := range c.Running() {
-			begin(t, c, id, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 9000})
+			injectFault(t, c, id, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 9000})
 		}
 		before := leader.Applied().Index
 		var writes sync.WaitGroup
@@ -323,7 +325,7 @@ func TestLeader_ThatCannotSendASnapshot_StepsDown(t *testing.T) {
 	})
 }
 
-// slowDisks makes each write to the disks of the nodes take that long.
+// slowDisks delays each disk write of the given nodes by d.
 func slowDisks(c *clustertest.Cluster, d time.Duration, ids ...string) {
 	for _, id := range ids {
 		c.Disk(id).SetBefore(func(clustertest.Write) error { time.Sleep(d); return nil })
@@ -353,7 +355,7 @@ func keepWriting(leader *cluster.Node) (stop func()) {
 	return func() { stopped.Store(true); writes.Wait() }
 }
 
-func TestLeader_WithSlowDisk_GivesWay(t *testing.T) {
+func TestLeader_WithSlowDisk_StepsDown(t *testing.T) {
 	for _, flush := range []time.Duration{1500 * time.Millisecond, 2 * time.Second, 9 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			c := clustertest.New(t, 3, clustertest.Options{})
@@ -366,7 +368,7 @@ func TestLeader_WithSlowDisk_GivesWay(t *testing.T) {
 			time.Sleep(2 * flush)
 			next := c.Leader("n2", "n3")
 			if took := time.Since(began); took > 4*flush+cluster.DefaultConfig().FailoverBound() {
-				t.Errorf("with writes of %v, another node served after %v", flush, took)
+				t.Errorf("with writes of %v, another node served after %v, want at most four writes plus the failover bound", flush, took)
 			}
 			mustRenew(t, next, "job", g)
 			mustKeepLeadingFor(t, next, 20*time.Second)
@@ -375,7 +377,7 @@ func TestLeader_WithSlowDisk_GivesWay(t *testing.T) {
 }
 
 // The leader cannot tell how fast n3 is, but n2 and n3 are healthy and connected.
-func TestLeader_WithSlowDiskAndABadLink_GivesWay(t *testing.T) {
+func TestLeader_WithSlowDiskAndABadLink_StepsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		n1 := transfer(t, c, "n1")
@@ -388,7 +390,7 @@ func TestLeader_WithSlowDiskAndABadLink_GivesWay(t *testing.T) {
 }
 
 // No single commit takes half of the response timeout, but a request waits for several commits.
-func TestLeader_WhoseRequestsWaitForSeveralSlowCommits_GivesWay(t *testing.T) {
+func TestLeader_WhoseRequestsWaitForSeveralSlowCommits_StepsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		n1 := transfer(t, c, "n1")
@@ -401,7 +403,8 @@ func TestLeader_WhoseRequestsWaitForSeveralSlowCommits_GivesWay(t *testing.T) {
 	})
 }
 
-// The third late commit happens while nobody can take over, and is long past when somebody can.
+// Three late commits normally make a leader step down. Here the third happens while no other node
+// can take over. When n3 returns, the disk has long recovered, so the leader stays.
 func TestLeader_WhoseDiskHasRecovered_Stays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -418,7 +421,8 @@ func TestLeader_WhoseDiskHasRecovered_Stays(t *testing.T) {
 	})
 }
 
-// Every leader seems slower than its followers, but a node that has given way becomes patient.
+// All disks pause together. Each leader seems slower than its followers, because it writes first. A
+// node that has stepped down tolerates more slow commits the next time, so the elections soon stop.
 func TestLeader_OnSharedDiskThatPauses_SoonStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -432,12 +436,12 @@ func TestLeader_OnSharedDiskThatPauses_SoonStays(t *testing.T) {
 			leaders[leader.Status().Term] = true
 		}
 		if delete(leaders, term); len(leaders) > 3 {
-			t.Errorf("there were %d new leaders", len(leaders))
+			t.Errorf("there were %d new leaders, want at most 3", len(leaders))
 		}
 	})
 }
 
-func TestLeader_WithUnevenDisk_GivesWay(t *testing.T) {
+func TestLeader_WithUnevenDisk_StepsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		n1 := transfer(t, c, "n1")
@@ -457,7 +461,7 @@ func TestLeader_WithSlowDisk_StaysUnlessAnElectionHelps(t *testing.T) {
 		"writes are still in time": func(c *clustertest.Cluster) { slowDisks(c, 900*time.Millisecond, "n1") },
 		"a follower is down":       func(c *clustertest.Cluster) { slowDisks(c, 2*time.Second, "n1"); c.Crash("n3") },
 		"a follower is slow too":   func(c *clustertest.Cluster) { slowDisks(c, 2*time.Second, "n1", "n3") },
-		// The request times out, and its retry succeeds immediately.
+		// With this delay, a request to the follower times out, and its retry succeeds immediately.
 		"a follower is very slow":  func(c *clustertest.Cluster) { slowDisks(c, 5100*time.Millisecond, "n1", "n3") },
 		"only the followers pause": func(c *clustertest.Cluster) { pauseDisks(c, "n2", "n3") },
 		"few writes are slow": func(c *clustertest.Cluster) {

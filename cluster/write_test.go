@@ -12,8 +12,8 @@ import (
 	"leasehold/lease"
 )
 
-// What would make a log entry or a snapshot that no node can take is refused
-// before it is proposed, whoever calls.
+// The node itself refuses invalid requests before it proposes them, and does not rely on its caller
+// to do so. Otherwise they could produce a log entry or a snapshot that no node can read.
 func TestNode_RefusesWhatMustNotGetIntoTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
@@ -34,13 +34,13 @@ func TestNode_RefusesWhatMustNotGetIntoTheLog(t *testing.T) {
 		}
 		var wrong *lease.FieldError
 		if _, err := n.Renew(ctx, lease.Renew{Name: "a", Holder: "h", Token: 1, Value: &long}); !errors.As(err, &wrong) {
-			t.Errorf("renew with a long value: %v", err)
+			t.Errorf("a renewal with a value that is too long returned %v, want a FieldError", err)
 		}
 		if _, _, err := n.Leases(ctx, cluster.LeaseQuery{}, cluster.Linearizable); !errors.As(err, &wrong) {
-			t.Errorf("a page of no leases: %v", err)
+			t.Errorf("listing leases with a limit of 0 returned %v, want a FieldError", err)
 		}
 		if now := n.Status().LastIndex; now != last {
-			t.Errorf("the log went from %d to %d", last, now)
+			t.Errorf("invalid requests extended the log from index %d to %d", last, now)
 		}
 	})
 }
