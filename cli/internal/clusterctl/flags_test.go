@@ -41,9 +41,9 @@ func TestSettings_KeepTheFormatOfTheirFile(t *testing.T) {
 	}
 	s, ok := d.loadSettings("n1")
 	if !ok || s.workDir != "/home/a b" || s.binary != "/bin/leasehold" || !s.fastFailover || s.flags.value("max-waiters") != "7" {
-		t.Fatalf("got %+v, %v", s, ok)
+		t.Fatalf("loadSettings returned %+v, %v, want the settings in %q", s, ok, file)
 	}
 	if err := d.saveSettings("n2", s); err != nil || !strings.HasPrefix(d.text("n2.flags"), file) {
-		t.Errorf("got %q, %v", d.text("n2.flags"), err)
+		t.Errorf("saveSettings wrote %q (error %v), want the prefix %q", d.text("n2.flags"), err, file)
 	}
 }

@@ -41,7 +41,7 @@ func TestDefaultServers_KeepTheClustersOfOneMachineApart(t *testing.T) {
 		if fmt.Sprint(got.Addresses) != test.addresses ||
 			(got.Warning == "") != (test.warning == "") || !strings.Contains(got.Warning, test.warning) ||
 			(got.Err == nil) != (test.err == "") || !strings.Contains(fmt.Sprint(got.Err), test.err) {
-			t.Errorf("%s: got %+v", name, got)
+			t.Errorf("%s: got %+v, want the addresses %s, warning %q and error %q", name, got, test.addresses, test.warning, test.err)
 		}
 	}
 }

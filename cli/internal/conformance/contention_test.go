@@ -128,12 +128,12 @@ func (c *contest) enter(h *contender, g grant) {
 	c.token, h.grant, h.waiting = g.token, g, 0
 	h.until = time.Now().Add(time.Duration(c.random.IntN(300)) * time.Millisecond)
 	h.sections++
-	switch c.sections++; c.sections % 13 { // 13 is prime, so each holder has its turn
+	switch c.sections++; c.sections % 13 { // 13 is prime, so these cases rotate through all holders
 	case 3:
 		h.cutOff = true
 		h.d.network.cutOff()
 	case 9:
-		h.until = h.until.Add(contestTTL) // needs renewals
+		h.until = h.until.Add(contestTTL) // hold the lease for longer than its TTL, which requires renewals
 	}
 }
 

@@ -120,7 +120,7 @@ func TestWrongClients_FailWithAnExplanationOfTheirMistake(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !*full {
-				return // the edit still applies
+				return // without -full, check only that the edit still applies
 			}
 			sample.OneIn(t, 8, i)
 			driver := built(t, func() (string, error) { return build(m.scenario, "./client/internal/driver", "-overlay", overlay) })
@@ -146,10 +146,10 @@ func TestBrokenDrivers_FailWithAnExplanation(t *testing.T) {
 			t.Parallel()
 			r := runScenario(t, scenario(t, "hold"), "sh", "-c", script)
 			if !strings.Contains(r.Failure, want) {
-				t.Errorf("got:\n%s", explain(r))
+				t.Errorf("want a failure with %q, got:\n%s", want, explain(r))
 			}
 			if strings.Contains(script, ">&2") && !strings.Contains(strings.Join(r.Stderr, "\n"), "no module named x") {
-				t.Errorf("the result has the standard error %q", r.Stderr)
+				t.Errorf("the result has the standard error %q, want the driver's message", r.Stderr)
 			}
 		})
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// A trial is inconclusive if it failed while the machine stalled, or if it passed but missed the
+// moment that it was meant to test. A proven safety violation counts in any case.
 func TestSettle_GivesNoVerdictThatTheTrialCouldNotMeasure(t *testing.T) {
 	hangs, twoHolders := Result{Failure: "hangs", Violation: Hangs}, Result{Failure: "two holders", Violation: TwoHolders}
 	for name, tt := range map[string]struct {
@@ -21,7 +23,7 @@ func TestSettle_GivesNoVerdictThatTheTrialCouldNotMeasure(t *testing.T) {
 		"a cluster that fails in a stall": {Result{err: errors.New("no leader")}, "stall", "", "", "stall"},
 	} {
 		if r := tt.result.settle(tt.stall, tt.missed); r.Failure != tt.failure || r.Inconclusive != tt.inconclusive || r.err != nil {
-			t.Errorf("%s: got %+v", name, r)
+			t.Errorf("%s: got %+v, want failure %q, inconclusive %q and no error", name, r, tt.failure, tt.inconclusive)
 		}
 	}
 }
@@ -36,7 +38,7 @@ func TestUntilConclusive_RepeatsALimitedNumberOfTimes(t *testing.T) {
 			return Result{}
 		})
 		if runs != want || (r.Inconclusive != "") != (misses >= maxAttempts) {
-			t.Errorf("with %d misses: got %+v after %d trials", misses, r, runs)
+			t.Errorf("with %d misses: got %+v after %d trials, want %d trials", misses, r, runs, want)
 		}
 	}
 }

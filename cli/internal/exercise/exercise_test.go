@@ -39,11 +39,12 @@ func TestCheck_StopsAtTheFirstStageThatDoesNotPass(t *testing.T) {
 		"mistake":      {returns(mistake), `"verdict":"failed","stages_passed":1,"stages":3,"failed_stage":"b","failure":{"explanation":"a mistake"}}`, nil},
 		"inconclusive": {returns(Inconclusive("too late")), `"verdict":"inconclusive","reason":"stage b: too late","stages_passed":null,"stages":3}`, nil},
 		"error":        {returns(broken), `"verdict":"inconclusive","reason":"stage b: no disk","stages_passed":null,"stages":3}`, broken},
-		// The machine is responsive in a bubble. What the stage sees after it is cut short does not count.
+		// In a synctest bubble the machine never stalls, so a timeout counts as a failure. The
+		// error that the stage returns after its timeout is ignored.
 		"hang": {func(ctx context.Context, _ *Job) error { <-ctx.Done(); return mistake }, `"failed_stage":"b","failure":{"explanation":"The stage did not finish within 1s`, nil},
 	} {
 		if got, err := check(t, Job{}, returns(nil), tt.second, returns(nil)); !strings.Contains(got, tt.want) || !errors.Is(err, tt.err) {
-			t.Errorf("%s: got %s and %v", name, got, err)
+			t.Errorf("%s: got %s and the error %v, want %s and %v", name, got, err, tt.want, tt.err)
 		}
 	}
 }
@@ -68,7 +69,7 @@ func TestCheck_CountsIndependentStagesAfterAFailure(t *testing.T) {
 func TestCheck_GivesEachStageItsOwnTime(t *testing.T) {
 	slow := func(context.Context, *Job) error { time.Sleep(900 * time.Millisecond); return nil }
 	if got, err := check(t, Job{}, slow, slow, slow); !strings.Contains(got, `"verdict":"passed","stages_passed":3`) || err != nil {
-		t.Errorf("got %s and %v", got, err)
+		t.Errorf("got %s and the error %v, want three passed stages", got, err)
 	}
 }
 
@@ -82,6 +83,6 @@ func TestCheck_GivesTheHintOnlyOnRequest(t *testing.T) {
 
 func TestOutOfTime_IsInconclusiveOnABusyMachine(t *testing.T) {
 	if err := outOfTime(time.Minute, "the disk was slow"); verdictOf(err) != NoVerdict || !strings.Contains(err.Error(), "the disk was slow") {
-		t.Errorf("got %#v", err)
+		t.Errorf("got %#v, want an inconclusive result that names the stall", err)
 	}
 }

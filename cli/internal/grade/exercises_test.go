@@ -35,7 +35,7 @@ func TestGrade_GivesNoScoreForAnInconclusiveCheck(t *testing.T) {
 			Check:     func(_ string, _ exercise.Exercise, dir string) exercise.Result { return results[filepath.Base(dir)] },
 		}.Grade(dir)
 		if s.Exercises[0].Points != tt.points || s.Total != tt.total || strings.Count(strings.Join(s.Problems, ""), "the machine stalled") != tt.problems {
-			t.Errorf("%v: got %+v", tt.languages, s)
+			t.Errorf("%v: got %+v, want %v points, a total of %d and %d problems", tt.languages, s, tt.points, tt.total, tt.problems)
 		}
 	}
 }

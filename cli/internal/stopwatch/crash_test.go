@@ -21,6 +21,8 @@ func (s *pipedStreams) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: r}, nil
 }
 
+// The detector keeps an event stream open to a node. Only a stream that broke recently indicates a
+// crash. A stream that ended cleanly indicates a graceful stop.
 func TestCrashDetector_CountsOnlyRecentBreaks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var streams pipedStreams

@@ -14,14 +14,15 @@ import (
 	"leasehold/lease"
 )
 
-// The closed form gives what the timers give when they are let run: each follower's
-// fires again and again, and the election begins with the one that makes a majority.
-func TestFailoverWithin_AsTheTimersRun(t *testing.T) {
+// The formula must match a simulation of the followers' heartbeat timers. Each timer fires
+// repeatedly at random intervals. The election begins when a majority of the voters has noticed
+// that the leader is gone.
+func TestFailoverWithin_MatchesSimulatedTimers(t *testing.T) {
 	t.Parallel()
 	const heartbeat, runs = time.Second, 10_000
 	random := rand.New(rand.NewPCG(1, 2))
 	noticed := func() time.Duration {
-		// The leader dies at 0, long after the timer was first started.
+		// The leader crashes at time 0, long after the timer was first started.
 		at := -20*heartbeat - time.Duration(random.Int64N(int64(3*heartbeat)))
 		for at < heartbeat {
 			at += heartbeat + time.Duration(random.Int64N(int64(heartbeat)))
@@ -48,9 +49,9 @@ func TestFailoverWithin_AsTheTimersRun(t *testing.T) {
 	}
 }
 
-// Nobody notices within the heartbeat timeout, everybody within three of them. Without
-// its leader a cluster of two never has a majority.
-func TestFailoverWithin_Ends(t *testing.T) {
+// No follower notices a crash within one heartbeat timeout, and every follower notices it within
+// three. A cluster of one or two voters has no majority without its leader.
+func TestFailoverWithin_BoundaryCases(t *testing.T) {
 	for _, tt := range []struct {
 		d      time.Duration
 		voters int
@@ -69,10 +70,10 @@ func TestFailoverWithin_Ends(t *testing.T) {
 	}
 }
 
-// Real nodes take as long as the model says, on average. The mean of 20 failovers misses by
-// 0.04 s, and by 0.2 s never. Did the first follower that notices decide, as one might
-// think, it would be 0.3 s less.
-func TestFailoverWithin_AsNodesDo(t *testing.T) {
+// The mean failover time of real nodes must match the model. The mean of 20 failovers typically
+// deviates by 0.04 s, so the tolerance of 0.2 s is safe. The tolerance still rules out a model in
+// which the first follower to notice starts the election, which would predict 0.3 s less.
+func TestFailoverWithin_MatchesRealNodes(t *testing.T) {
 	t.Parallel()
 	kills := 40
 	if testing.Short() {
@@ -89,19 +90,19 @@ func TestFailoverWithin_AsNodesDo(t *testing.T) {
 			if _, err := leader.Acquire(t.Context(), command); err != nil {
 				t.Fatal(err)
 			}
-			synctest.Wait() // every follower has heard of it
-			died := time.Now()
+			synctest.Wait() // let the entry reach every follower
+			crashed := time.Now()
 			c.Crash(leader.ID())
 			c.Leader()
-			took += time.Since(died)
+			took += time.Since(crashed)
 			c.Start(leader.ID())
 		}
-		var want time.Duration // the mean is the integral of the chance that it takes longer
+		var want time.Duration // the mean is the integral over d of P(failover takes longer than d)
 		for d := time.Duration(0); d < 3*heartbeat; d += time.Millisecond {
 			want += time.Duration((1 - failoverWithin(d, heartbeat, 3)) * float64(time.Millisecond))
 		}
 		got := took / time.Duration(kills)
-		t.Logf("%v, by the model %v", got, want)
+		t.Logf("measured mean %v, predicted mean %v", got, want)
 		if (got - want).Abs() > 200*time.Millisecond {
 			t.Errorf("a failover took %v on average, want about %v", got, want)
 		}

@@ -8,23 +8,24 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// newStopwatch returns one for a cluster of three, and what it tells.
+// newStopwatch returns a Stopwatch for a cluster of three voters, and the list to which it reports
+// gaps.
 func newStopwatch() (*Stopwatch, *[]Gap) {
-	var told []Gap
+	var reported []Gap
 	w := &Stopwatch{
-		config:  Config{HeartbeatTimeout: 500 * time.Millisecond, Report: func(g Gap) error { told = append(told, g); return nil }},
+		config:  Config{HeartbeatTimeout: 500 * time.Millisecond, Report: func(g Gap) error { reported = append(reported, g); return nil }},
 		crashed: func(string, time.Time) bool { return false },
 	}
 	for range 3 {
 		w.members = append(w.members, wire.Member{Suffrage: "voter"})
 	}
-	return w, &told
+	return w, &reported
 }
 
-// A gap is named by its length and by what the term says; the answers of a leader that
-// was replaced count for nothing.
-func TestStopwatch_TellsGapsApart(t *testing.T) {
-	w, told := newStopwatch()
+// A gap between two responses is a stall, an outage or a handover, depending on its length and on
+// whether the term has changed. Late responses from a replaced leader are ignored.
+func TestStopwatch_ClassifiesGaps(t *testing.T) {
+	w, reported := newStopwatch()
 	begin := time.Now()
 	for _, s := range []struct {
 		at   int // ms
@@ -35,7 +36,7 @@ func TestStopwatch_TellsGapsApart(t *testing.T) {
 		{249, "n1", 4},
 		{499, "n1", 4},  // 250 ms
 		{1400, "n2", 5}, // 901 ms
-		{1405, "n1", 4}, // late
+		{1405, "n1", 4}, // a late response from the old leader
 		{1410, "n2", 5},
 		{1450, "n3", 6}, // 40 ms
 	} {
@@ -50,26 +51,27 @@ func TestStopwatch_TellsGapsApart(t *testing.T) {
 		{"outage", 901, "n1", 4, "n2", 5, false},
 		{"handover", 40, "n2", 5, "n3", 6, false},
 	}
-	if len(*told) != len(want) {
-		t.Fatalf("told %+v, want %+v", *told, want)
+	if len(*reported) != len(want) {
+		t.Fatalf("reported %+v, want %+v", *reported, want)
 	}
 	for i := range want {
-		if (*told)[i] != want[i] {
-			t.Errorf("told %+v, want %+v", (*told)[i], want[i])
+		if (*reported)[i] != want[i] {
+			t.Errorf("reported %+v, want %+v", (*reported)[i], want[i])
 		}
 	}
 	s := w.Summary(begin.Add(1460 * time.Millisecond))
 	if s.Outages != 1 || s.Stalls != 1 || s.Median != 901 || s.Unended != 0 {
-		t.Errorf("summary %+v", s)
+		t.Errorf("the summary is %+v, want one outage of 901 ms and one stall", s)
 	}
 	if s := w.Summary(begin.Add(2450 * time.Millisecond)); s.Unended != 1000 {
-		t.Errorf("after a second without an answer the summary is %+v", s)
+		t.Errorf("after a second without a response the summary is %+v, want an unended gap of 1000 ms", s)
 	}
 }
 
-// A crash is an outage however short it is, and it is fast if no timer can have expired.
+// A gap after a crash is an outage, however short it is. It counts as a fast failover if it is
+// shorter than the heartbeat timeout, because no Raft timer can have expired by then.
 func TestStopwatch_ShortGapAfterCrashIsFastFailover(t *testing.T) {
-	w, told := newStopwatch()
+	w, reported := newStopwatch()
 	w.crashed = func(node string, _ time.Time) bool { return node != "n3" }
 	at := time.Now()
 	for i, ms := range []time.Duration{0, 12, 499, 12, 500} {
@@ -85,8 +87,8 @@ func TestStopwatch_ShortGapAfterCrashIsFastFailover(t *testing.T) {
 		{"handover", 12, "n3", 3, "n1", 4, false},
 		{"outage", 500, "n1", 4, "n2", 5, false},
 	}
-	if !slices.Equal(*told, want) {
-		t.Errorf("reported %+v, want %+v", *told, want)
+	if !slices.Equal(*reported, want) {
+		t.Errorf("reported %+v, want %+v", *reported, want)
 	}
 }
 
@@ -96,7 +98,7 @@ func TestStopwatch_ModelOfTimersExcludesFastFailovers(t *testing.T) {
 	w.fast = []time.Duration{30 * time.Millisecond, 10 * time.Millisecond, 14 * time.Millisecond}
 	s := w.Summary(w.last.at)
 	if s.Outages != 3 || s.Fast != 3 || s.Median != 14 || s.FastMedian != 14 || s.Min != 10 || s.Max != 30 || s.TimersMedian != 0 || s.Beyond != 0 || len(s.Bars) != 0 {
-		t.Errorf("with only fast failovers, the summary is %+v", s)
+		t.Errorf("with only fast failovers, the summary is %+v, want three fast outages and no model", s)
 	}
 
 	w.outages = []time.Duration{900 * time.Millisecond, 1100 * time.Millisecond}
@@ -113,7 +115,8 @@ func TestStopwatch_ModelOfTimersExcludesFastFailovers(t *testing.T) {
 	}
 }
 
-// Every outage is in one bar, and the expected ones add up to as many.
+// Each outage is counted in exactly one bar of the histogram, and the expected counts add up to the
+// number of outages.
 func TestStopwatch_Summary_CountsEachOutageOnce(t *testing.T) {
 	w, _ := newStopwatch()
 	for _, ms := range []int{700, 1100, 999, 1000, 2501, 1350, 510, 3200} {
@@ -122,17 +125,17 @@ func TestStopwatch_Summary_CountsEachOutageOnce(t *testing.T) {
 	w.responses, w.latencySum = 2, 8*time.Millisecond
 	s := w.Summary(time.Now())
 	if s.Median != 1050 || s.Min != 510 || s.Max != 3200 || s.Bound != 2500 || s.Beyond != 2 {
-		t.Errorf("summary %+v", s)
+		t.Errorf("the summary is %+v, want the median 1050, the range 510 to 3200, and 2 outages above the bound 2500", s)
 	}
 	// 1.032 s is the median of the later of two timers of 0.5 s; an election is 5 × 4 ms.
 	if s.ExpectedMedian < 1050 || s.ExpectedMedian > 1054 {
-		t.Errorf("the expected median is %v", s.ExpectedMedian)
+		t.Errorf("the expected median is %v, want about 1052", s.ExpectedMedian)
 	}
 	measured, expected := 0, 0.0
 	for i, b := range s.Bars {
 		measured, expected = measured+b.Measured, expected+b.Expected
 		if b.To-b.From != 100 || i > 0 && b.From != s.Bars[i-1].To {
-			t.Errorf("bar %+v after %+v", b, s.Bars[max(i-1, 0)])
+			t.Errorf("bar %+v follows %+v, want adjacent bars of 100 ms", b, s.Bars[max(i-1, 0)])
 		}
 	}
 	if measured != 8 || expected < 7.9 || expected > 8.1 {

@@ -29,7 +29,7 @@ func TestStages_ContainEachScenarioOfLevels1And2Once(t *testing.T) {
 
 func TestFirstFailure_RepeatsOnlyWhatAStallCanCause(t *testing.T) {
 	const pass, aborts, missed conformance.Violation = "", "the suite cannot run", "missed"
-	type outcomes = map[string][]conformance.Violation // of each scenario's runs, which must all happen
+	type outcomes = map[string][]conformance.Violation // the outcomes of each scenario's runs, all of which must happen
 	errAborted := errors.New("aborted")
 	for name, test := range map[string]struct {
 		outcomes outcomes

@@ -26,7 +26,7 @@ func answered(at time.Duration, op, node string, status int) conformance.Attempt
 	return conformance.Attempt{Sent: at, Ended: at + ms, Op: op, Lease: "jobs/a", Node: node, Status: status, Answered: true}
 }
 
-func swallowed(from, to time.Duration, node string) conformance.Attempt {
+func lostRenewal(from, to time.Duration, node string) conformance.Attempt {
 	return conformance.Attempt{Sent: from, Ended: to, Op: "renew", Lease: "jobs/a", Node: node, Lost: true}
 }
 
@@ -36,7 +36,7 @@ func TestStory_KeepsOnlyTheEventsThatMatter(t *testing.T) {
 	other := answered(2000*ms, "renew", "n3", http.StatusGone)
 	other.Lease = "jobs/b"
 	e.Attempts = append(e.Attempts, other, answered(2300*ms, "renew", "n3", 200), answered(3600*ms, "renew", "n3", 200),
-		swallowed(4900*ms, 5900*ms, "n1"), swallowed(6000*ms, 7000*ms, "n2"))
+		lostRenewal(4900*ms, 5900*ms, "n1"), lostRenewal(6000*ms, 7000*ms, "n2"))
 	e.Incidents = []conformance.Incident{{At: 4000 * ms, Kind: conformance.CutOff}, {At: 7700 * ms, Kind: conformance.RivalGranted, Lease: "jobs/a", Token: 9}}
 	for _, at := range []time.Duration{5000 * ms, 7800 * ms} {
 		e.Replies = append(e.Replies, conformance.Reply{At: at, Call: conformance.Call{At: at, Op: "state", Lease: "jobs/a"}, Type: "state", State: "held"})
@@ -61,7 +61,7 @@ func TestStory_HasALimitedLength(t *testing.T) {
 	}
 	got := newCase(r).story()
 	if len(got) != maxStoryLines || !strings.Contains(got[firstLines], "(992 more events)") {
-		t.Errorf("got:\n%s", strings.Join(got, "\n"))
+		t.Errorf("want %d lines with a note about 992 omitted events, got:\n%s", maxStoryLines, strings.Join(got, "\n"))
 	}
 }
 
@@ -82,9 +82,9 @@ func TestDiagnose_TellsTheCausesOfAnUnnecessaryLossApart(t *testing.T) {
 		{ruleRenew, "already expired", 5100 * ms, attempts{answered(5100*ms, "renew", "n3", 410)}, conformance.Healed},
 		{ruleRenew, "does not move its deadline", 4800 * ms, attempts{answered(3600*ms, "renew", "n3", 200)}, conformance.Healed},
 		{ruleRenew, "Renew in a loop", 6100 * ms, attempts{answered(2300*ms, "renew", "n3", 200)}, conformance.Healed},
-		{ruleRetry, "after a short pause", 4800 * ms, attempts{swallowed(2300*ms, 3300*ms, "n3")}, conformance.Healed},
+		{ruleRetry, "after a short pause", 4800 * ms, attempts{lostRenewal(2300*ms, 3300*ms, "n3")}, conformance.Healed},
 		{ruleRetry, "refused connection or a 503", 2300 * ms, attempts{answered(2300*ms, "renew", "n1", 307)}, conformance.NodeKilled},
-		{ruleRetry, "every retry to n3", 4800 * ms, attempts{swallowed(2300*ms, 3300*ms, "n3"), swallowed(3400*ms, 4400*ms, "n3")}, conformance.NodePaused},
+		{ruleRetry, "every retry to n3", 4800 * ms, attempts{lostRenewal(2300*ms, 3300*ms, "n3"), lostRenewal(3400*ms, 4400*ms, "n3")}, conformance.NodePaused},
 	} {
 		r := heldLease("hold", conformance.GaveUp, test.lostAt)
 		r.Evidence.Attempts = append(r.Evidence.Attempts, test.attempts...)

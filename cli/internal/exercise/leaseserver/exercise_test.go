@@ -30,7 +30,7 @@ func TestMinimalExamplePassesAllStages(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := Exercise
-	e.Prepare = func(ctx context.Context, job *exercise.Job) error { // exercise.Build refuses its imports.
+	e.Prepare = func(ctx context.Context, job *exercise.Job) error { // exercise.Build would reject the example's imports.
 		job.Command = []string{filepath.Join(job.Scratch, "minimal")}
 		return exercise.Compile(ctx, job, "-C", "examples", "build", "-trimpath", "-buildvcs=false", "-o", job.Command[0], "./minimal")
 	}

@@ -124,18 +124,18 @@ func TestOpenCopy_NeverOverwritesWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := openCopy(job); err != nil {
-		t.Errorf("with the same seed: %v", err)
+		t.Errorf("reopening the copy with the same seed failed: %v", err)
 	}
 	job.Seed, job.SeedGiven = 1, false
 	if err := openCopy(job); err != nil {
-		t.Errorf("without a seed: %v", err)
+		t.Errorf("reopening the copy without a seed failed: %v", err)
 	}
 	job.Seed, job.SeedGiven = 18, true
 	if err := openCopy(job); err == nil || !strings.Contains(err.Error(), "to start over") {
-		t.Errorf("with another seed: %v", err)
+		t.Errorf("reopening the copy with another seed returned %v, want advice on how to start over", err)
 	}
 	if used, ignored := changes(job); !slices.Equal(used, []string{"lease/apply.go"}) || !slices.Equal(ignored, []string{"lease/my_test.go"}) {
-		t.Errorf("the changes are %v and %v", used, ignored)
+		t.Errorf("the used changes are %v and the ignored changes %v, want apply.go and my_test.go", used, ignored)
 	}
 }
 
@@ -161,10 +161,10 @@ func TestOpenCopy_OnlyReadsASubmission(t *testing.T) {
 	job := newJob(t, 17)
 	job.Dir, job.IsDefault = t.TempDir(), false
 	if f, ok := errors.AsType[*exercise.Failure](openCopy(job)); !ok || !strings.Contains(f.Explanation, "is not a working copy") {
-		t.Errorf("an empty submission gives %v", f)
+		t.Errorf("an empty submission gives %v, want a failure that says it is not a working copy", f)
 	}
 	if entries, err := os.ReadDir(job.Dir); err != nil || len(entries) > 0 {
-		t.Errorf("the submission contains %v (%v)", entries, err)
+		t.Errorf("the submission contains %v (error %v), want it to stay empty", entries, err)
 	}
 }
 
@@ -184,18 +184,18 @@ func TestCopy_RunsTheTestOfTheREADME(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-v", "./...")
 	cmd.Dir = job.Dir
 	if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("entry 4: refused")) {
-		t.Errorf("%v:\n%s", err, out)
+		t.Errorf("the README's test ended with the error %v, want success and a refused entry 4:\n%s", err, out)
 	}
 }
 
-func TestOpenCopy_KeepsAFileInItsPlace(t *testing.T) {
+func TestOpenCopy_DoesNotReplaceARegularFile(t *testing.T) {
 	job := newJob(t, 17)
 	if err := os.WriteFile(job.Dir, []byte("notes"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	err := openCopy(job)
 	if text, _ := os.ReadFile(job.Dir); err == nil || string(text) != "notes" {
-		t.Errorf("got %v, and the file contains %q", err, text)
+		t.Errorf("got %v, and the file contains %q; want an error and an unchanged file", err, text)
 	}
 }
 

@@ -24,7 +24,7 @@ leasehold/cluster/expiry.(*Keeper).Observe(0x2)
 	leasehold/cluster/expiry/keeper.go:98 +0x2ed fp=0x3 sp=0x4 pc=0x5
 `))
 		if want := []string{"the run hangs", "    at cluster/expiry/keeper.go:98"}; !slices.Equal(f.Story, want) || !strings.Contains(f.Hint, "endless loop") {
-			t.Errorf("%s: got %q and %q", state, f.Story, f.Hint)
+			t.Errorf("%s: got the story %q and the hint %q, want %q and a hint about an endless loop", state, f.Story, f.Hint, want)
 		}
 	}
 }
@@ -42,7 +42,7 @@ func TestStarved_TellsASlowMachineFromAHang(t *testing.T) {
 		"panic":        {"panic: 0\n\ngoroutine 8 [running]:", time.Second, false},
 	} {
 		if err := starved([]byte(tt.output), tt.cpu); (err != nil) != tt.want {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("%s: starved returned %v; want an error: %v", name, err, tt.want)
 		}
 	}
 }

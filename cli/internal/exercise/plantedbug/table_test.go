@@ -8,7 +8,9 @@ import (
 	"leasehold/torture/history"
 )
 
-// All nodes have the same wrong state. Only the replay tells whether that happened by chance.
+// All nodes report the same wrong state hash. Only a replay of the log shows which rule is broken.
+// If the replay gives the right hash, the code is not deterministic. If it repeats the wrong hash,
+// the behavior of the table has changed.
 func TestCheckTable_NodesAgreeOnAWrongState(t *testing.T) {
 	entry := history.Entry{Index: 1, Term: 1, Command: lease.Acquire{Name: "job", Holder: "alice", RequestID: "1", TTL: time.Second}}
 	table := new(lease.Table)
