@@ -25,7 +25,7 @@ func newRepository(t *testing.T, names ...string) repository {
 	return r
 }
 
-// write creates an executable file, so that it also serves for scripts.
+// write creates a file in the repository. The file is executable, so that it can be a script.
 func (r repository) write(t *testing.T, name, text string) {
 	t.Helper()
 	file := filepath.Join(r.dir, name)

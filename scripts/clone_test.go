@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// A clone that git makes as on Windows, for use in WSL, has the line ends that bash reads.
-func TestClone_AsOnWindows(t *testing.T) {
+// Git on Windows converts line endings to CRLF by default. .gitattributes must prevent that for
+// scripts, so that bash in WSL can run them.
+func TestClone_WithWindowsSettings_KeepsUnixLineEndings(t *testing.T) {
 	dir := t.TempDir()
 	files := map[string]string{".gitattributes": "../.gitattributes", "lib.sh": "lib.sh"}
 	for name, from := range files {
@@ -36,6 +37,6 @@ func TestClone_AsOnWindows(t *testing.T) {
 		t.Fatal(err)
 	}
 	if bytes.ContainsRune(text, '\r') {
-		t.Error("its lines end with a carriage return")
+		t.Error("the checked-out lib.sh has CRLF line endings, want LF")
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Files that are not a node's are in the way of a new cluster. It says which, and no command
-// touches them.
+// If the directory contains a user's files under names that the nodes need, start refuses and lists
+// these files. No command changes or deletes them.
 func TestCluster_ForeignFiles_BeforeTheStart(t *testing.T) {
 	c := newCluster(t)
 	files := []string{"n1/thesis.txt", "n2.log", "n3.pid", "notes.txt"}
@@ -29,9 +29,9 @@ func TestCluster_ForeignFiles_BeforeTheStart(t *testing.T) {
 	}
 }
 
-// Files that come into the folder of a running cluster stay there, also when it is deleted,
-// and nothing else does.
-func TestCluster_ForeignFiles_InARunningOne(t *testing.T) {
+// A user adds files to the directory of a running cluster. Wipe keeps these files and deletes
+// everything else.
+func TestCluster_ForeignFiles_SurviveAWipe(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
 	}
@@ -49,24 +49,24 @@ func TestCluster_ForeignFiles_InARunningOne(t *testing.T) {
 	c.holdsOnly(t, files...)
 }
 
-// Where nothing can be written, nothing is started, and nothing stays behind. A limit for the
-// size of files does what a full disk does.
+// On a full disk, start fails and leaves no files behind. A file size limit of 0 simulates the full
+// disk.
 func TestCluster_FullDisk(t *testing.T) {
 	c := newCluster(t)
 	c.run(t, "bash", "-c", "trap '' XFSZ; ulimit -f 0; exec ./cluster.sh start").expect(t, 1, "write error")
 	c.holdsOnly(t)
 }
 
-// A folder that only others may open is not taken for one without a cluster.
-func TestCluster_FolderOfAnotherUser(t *testing.T) {
+// A directory that the user may not open must not be reported as having no cluster.
+func TestCluster_UnreadableDirectory_IsAnError(t *testing.T) {
 	c := newCluster(t)
 	if err := os.Mkdir(c.folder, 0o000); err != nil {
 		t.Fatal(err)
 	}
 	var asUser []string
-	if os.Geteuid() == 0 { // who may open all folders
+	if os.Geteuid() == 0 { // root can open every directory, so drop that capability
 		if _, err := exec.LookPath("setpriv"); err != nil {
-			t.Skip("SKIPPED: there is no setpriv here, and root may open each folder")
+			t.Skip("SKIPPED: root can open every directory, and setpriv is not installed")
 		}
 		asUser = []string{"setpriv", "--bounding-set=-dac_override,-dac_read_search"}
 	}
@@ -75,16 +75,16 @@ func TestCluster_FolderOfAnotherUser(t *testing.T) {
 		r := c.run(t, line[0], line[1:]...)
 		r.expect(t, 1, "cannot open the directory "+c.folder)
 		if strings.Contains(r.text, "there is no cluster") {
-			t.Errorf("%s says\n%s", command, r.text)
+			t.Errorf("%s mistook the unreadable directory for a missing cluster:\n%s", command, r.text)
 		}
 	}
-	if err := os.Remove(c.folder); err != nil { // for the stop at the end
+	if err := os.Remove(c.folder); err != nil { // otherwise the cleanup's stop command would fail
 		t.Fatal(err)
 	}
 }
 
-// Without a node.json of the node, a folder may be that of another program that uses Raft.
-func TestCluster_Wipe_FolderOfNobody(t *testing.T) {
+// Without a node.json, the files may belong to another program that uses Raft.
+func TestCluster_Wipe_KeepsRaftFilesWithoutANodeIdentity(t *testing.T) {
 	c := newCluster(t)
 	c.write(t, "n1/raft.db", "n1/snapshots/2-9-1/state.bin", "size")
 	if err := os.WriteFile(filepath.Join(c.folder, "size"), []byte("3 "+c.port+"\n"), 0o644); err != nil {
@@ -96,13 +96,13 @@ func TestCluster_Wipe_FolderOfNobody(t *testing.T) {
 
 // Concurrent starts have the effect of one start: each node runs once, stop finds all of them, and wipe
 // leaves nothing.
-func TestCluster_Start_SeveralAtOnce(t *testing.T) {
+func TestCluster_ConcurrentStarts_StartEachNodeOnce(t *testing.T) {
 	c := newCluster(t)
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
 			if r := c.do(t, "start"); r.code != 0 {
-				t.Errorf("exit code %d:\n%s", r.code, r.text)
+				t.Errorf("exit code %d, want 0:\n%s", r.code, r.text)
 			}
 		})
 	}
@@ -118,12 +118,13 @@ func TestCluster_Start_SeveralAtOnce(t *testing.T) {
 	c.holdsOnly(t)
 }
 
-// serveByHand starts a node as cluster.sh does not, and waits until it has its data.
+// serveByHand starts a node directly, without cluster.sh. It waits for the node's first log line,
+// by which time the node has opened its data directory.
 func (c *cluster) serveByHand(t *testing.T, node string) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	cmd := exec.CommandContext(ctx, program, "serve", "--data="+filepath.Join(c.folder, node), "--id="+node, "--address=127.0.0.1:"+c.port[:len(c.port)-1]+node[1:])
-	said, err := cmd.StderrPipe()
+	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,14 +136,14 @@ func (c *cluster) serveByHand(t *testing.T, node string) (stop func()) {
 		_ = cmd.Wait() // it was killed
 	})
 	t.Cleanup(stop)
-	if _, err := bufio.NewReader(said).ReadString('\n'); err != nil {
+	if _, err := bufio.NewReader(stderr).ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
 	return stop
 }
 
-// A node that runs is found without its pid file, and its data is safe from wipe even if it
-// was started by hand.
+// The commands find a running node even without its pid file. Wipe refuses to delete the data of a
+// running node, including a node that was started by hand.
 func TestCluster_NodesWithoutPidFiles(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
@@ -165,8 +166,8 @@ func TestCluster_NodesWithoutPidFiles(t *testing.T) {
 	c.holdsOnly(t)
 }
 
-// Nodes are added, replaced and removed, also in a folder of a released version, and all other
-// commands know those that there are. What a user has put there stays.
+// Nodes can be added, replaced and removed, even if the file "size" has the format of an earlier
+// release. The other commands then act on the current members. A user's files are kept.
 func TestCluster_Members(t *testing.T) {
 	c := newCluster(t)
 	c.env = append(c.env, "LEASEHOLD_CA=of-another-cluster.pem")
@@ -178,7 +179,7 @@ func TestCluster_Members(t *testing.T) {
 	for range 2 {
 		both.Go(func() {
 			if r := c.do(t, "add"); r.code != 0 {
-				t.Errorf("exit code %d:\n%s", r.code, r.text)
+				t.Errorf("exit code %d, want 0:\n%s", r.code, r.text)
 			}
 		})
 	}
@@ -201,7 +202,7 @@ func TestCluster_Members(t *testing.T) {
 	c.holdsOnly(t, "n2/thesis.txt")
 }
 
-// What the cluster refuses changes nothing here either.
+// If a membership change is refused, no node is stopped or started, and no data is deleted.
 func TestCluster_Members_Refused(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
@@ -227,8 +228,8 @@ func TestCluster_Members_Refused(t *testing.T) {
 	c.do(t, "remove", "n4").expect(t, 1, "the nodes are n1 n2 n3")
 }
 
-// An empty folder under the name of a member waits for a decision, and start says so. After a
-// removal that was not brought to its end, or was made by hand, the rest is still done.
+// A member that has lost its data cannot simply start again, and start explains how to replace it.
+// Replace also works for a node that was already removed with "leasehold members remove".
 func TestCluster_Members_LostDisk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")

@@ -59,7 +59,7 @@ func (r response) expect(t *testing.T, status int, texts ...string) {
 	result{r.body, r.status}.expect(t, status, texts...)
 }
 
-// control asks the node via to perform an action on a node.
+// control sends a request to the node via, which performs an action on the given node.
 func (c *cluster) control(t *testing.T, via, action, node string, headers ...string) response {
 	t.Helper()
 	return c.send(t, via, "POST", "/v1/control", fmt.Sprintf(`{"node":%q,"action":%q}`, node, action), headers...)

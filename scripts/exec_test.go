@@ -114,7 +114,8 @@ func TestExec_EndsProcessesOutsideTheCommandsGroup(t *testing.T) {
 func TestExec_SignalToItsGroupReachesTheCommand(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0)
-	// Exec forwards every signal at first, so the command waits before it reports.
+	// Right after the start, exec forwards every signal, which would hide a failure. The command
+	// therefore waits before it prints "ready".
 	j := c.startJob(t, "sh", "-c", "sleep 0.5; echo ready; exec sleep 70")
 	if err := syscall.Kill(-j.exec, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
@@ -124,7 +125,8 @@ func TestExec_SignalToItsGroupReachesTheCommand(t *testing.T) {
 	}
 }
 
-// The shell would not notice that a group other than the group of exec has stopped.
+// A shell watches only the process group of exec. If Control-Z stopped the command in another
+// group, the shell would not notice, and the job would hang.
 func TestExec_ControlZDoesNotStopTheCommandAlone(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0)

@@ -30,7 +30,7 @@ func TestCluster_FastFailoverIsOffByDefault(t *testing.T) {
 	c.do(t, "kill", "leader").expect(t, 0)
 	// The notice must not disturb scripts that parse the standard output.
 	if r := c.run(t, "bash", "-c", "./cluster.sh start 2>/dev/null"); r.code != 0 || strings.Contains(r.text, "failover") {
-		t.Errorf("exit code %d, standard output:\n%s", r.code, r.text)
+		t.Errorf("got exit code %d, want 0 and no notice about failover in the standard output:\n%s", r.code, r.text)
 	}
 	if got := c.earlyElections(t); got != 0 {
 		t.Errorf("%d elections started early, want 0", got)

@@ -61,7 +61,7 @@ func TestGateway_LastsAsLongAsTheCluster(t *testing.T) {
 	c.send(t, "gateway", "GET", "/v1/status", "").expect(t, 200)
 }
 
-func TestGateway_OutlivesTheFirstMembers(t *testing.T) {
+func TestGateway_OutlivesTheInitialMembers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("changes the membership five times")
 	}

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Before bash 5, the clock is perl, which must not warn about a locale that the system lacks.
+// Before bash 5 there is no EPOCHREALTIME, so now_ms calls perl. Perl must not print a warning if
+// the locale is not installed.
 func TestNowMs_HasMillisecondsWithoutTheClockOfBash(t *testing.T) {
 	t.Parallel()
 	if err := exec.Command("perl", "-MTime::HiRes", "-e", "1").Run(); err != nil {

@@ -11,7 +11,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// elect times out a node, and waits until the nodes have committed all its entries.
+// elect triggers the election timeout of the node leader, and waits until it leads and the given
+// nodes have applied its whole log.
 func (c *cluster) elect(t *testing.T, leader string, nodes ...string) {
 	t.Helper()
 	c.do(t, "timeout", leader).expect(t, 0, leader+" has timed out")
@@ -135,7 +136,7 @@ func (c *cluster) awaitMode(t *testing.T, manual bool) {
 			return r.status == 200 && json.Unmarshal([]byte(r.body), &s) == nil && s.Manual == manual
 		})
 	}
-	c.do(t, "control", "start", "n1").expect(t, 0, "already running") // it waits for the lock of the switch
+	c.do(t, "control", "start", "n1").expect(t, 0, "already running") // this command blocks until the mode switch has released the cluster's lock
 }
 
 func TestControl_SwitchesTheModeAndKeepsDataProgramsAndFlags(t *testing.T) {

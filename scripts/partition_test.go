@@ -127,7 +127,7 @@ func TestPartition_WithRolesAndNodesThatAreDown(t *testing.T) {
 		t.Errorf("want three nodes on the first side:\n%s", r.text)
 	}
 
-	// A second partition replaces the first, also on nodes that cannot be told immediately.
+	// A second partition replaces the first, also on nodes that are paused or dead at that moment.
 	c.do(t, "pause", "n1").expect(t, 0)
 	c.do(t, "kill", "n2").expect(t, 0)
 	c.do(t, "start", "leader").expect(t, 1, "scripts/cluster.sh start n2")

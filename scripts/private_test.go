@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// A script that is interrupted while it makes a cluster of its own leaves that of the user
-// alone, removes its folder, and ends by the signal, so that its caller stops too.
+// A script is interrupted while it sets up its private cluster. It must leave the user's cluster
+// running and remove its temporary directory. It must also exit by the signal, so that its caller
+// stops too.
 func TestPrivateCluster_InterruptedAtItsStart(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0, " leads at ")
@@ -23,15 +24,15 @@ use_private_cluster "$1"
 echo "it goes on"`, "test.sh", tmp, signal).expect(t, -1)
 	}
 	if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {
-		t.Errorf("it leaves %v, %v", left, err)
+		t.Errorf("the temporary directory contains %v (error %v), want it empty", left, err)
 	}
 	if got := c.running(t); got != 3 {
 		t.Errorf("%d nodes of the user's cluster run, want 3", got)
 	}
 }
 
-// A lab can be started from any folder, with a program that is named from there. It stops its
-// nodes and removes its files even if its result cannot be written.
+// A lab stops its nodes and removes its files even if it cannot write its result. The test also
+// starts the lab from another directory, with a relative path in LEASEHOLD.
 func TestLab_ResultCannotBeWritten(t *testing.T) {
 	c := newCluster(t)
 	tmp, results := t.TempDir(), t.TempDir()
@@ -51,16 +52,16 @@ func TestLab_ResultCannotBeWritten(t *testing.T) {
 	c.run(t, "./00-hello-quorum.sh", "--yes").expect(t, 0, "Lab 0: ", "00-hello-quorum.json: Is a directory")
 	c.dir = ""
 	if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {
-		t.Errorf("it leaves %v, %v", left, err)
+		t.Errorf("the temporary directory contains %v (error %v), want it empty", left, err)
 	}
 	if got := c.running(t); got != 0 {
-		t.Errorf("%d of its nodes still run", got)
+		t.Errorf("%d nodes of the lab are still running, want 0", got)
 	}
 }
 
-// The next lab is the first that was not passed, and the reader answers its questions. The
-// folder of the repository may have any name, and the reader's own cluster may have the ports
-// that LEASEHOLD_BASE_PORT names.
+// "lab.sh next" runs the first lab that has not been passed, and reads the student's answers from
+// standard input. It works if the repository's path contains special characters, and if the
+// student's own cluster occupies the ports of LEASEHOLD_BASE_PORT.
 func TestLab_Next(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
@@ -81,27 +82,29 @@ func TestLab_Next(t *testing.T) {
 	// The answers alternate between a choice and an empty line, which lets the lab type a command.
 	c.run(t, "bash", "-c", "yes $'a\\n' | scripts/lab.sh next").expect(t, 0, "Lab 0: ", "You said: ")
 	c.run(t, "bash", "-c", "scripts/lab.sh next </dev/null").expect(t, 3, "Lab 1: ", "Cannot read an answer")
-	// A repetition that ends after its first prediction does not cost the earlier result.
+	// A repeated run that is aborted after its first prediction does not overwrite the earlier
+	// result.
 	c.run(t, "bash", "-c", "printf '\\na\\n' | scripts/lab.sh 0").expect(t, 3, "You said: ", "Cannot read an answer")
 	c.run(t, "scripts/lab.sh", "list").expect(t, 0, "  0  passed ", "  1                Failover")
 	c.dir = ""
 }
 
-// A lab whose story nobody reads to its end leaves neither nodes nor files.
-func TestLab_NobodyReadsOn(t *testing.T) {
+// If the reader of a lab's output closes the pipe early, the lab still stops its nodes and removes
+// its files.
+func TestLab_ClosedOutput_CleansUp(t *testing.T) {
 	c := newCluster(t)
 	tmp := t.TempDir()
 	c.env = append(c.env, "TMPDIR="+tmp, "LEASEHOLD_LAB_RESULTS="+t.TempDir())
 	c.run(t, "bash", "-c", "labs/00-hello-quorum.sh --yes 2>&1 | sed '/n3 starts at/q'").expect(t, 0, "Lab 0: ", "n3 starts at ")
 	if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {
-		t.Errorf("it leaves %v, %v", left, err)
+		t.Errorf("the temporary directory contains %v (error %v), want it empty", left, err)
 	}
 	if got := c.running(t); got != 0 {
-		t.Errorf("%d of its nodes still run", got)
+		t.Errorf("%d nodes of the lab are still running, want 0", got)
 	}
 }
 
-// A proxy of the user does not come between a lab and its nodes.
+// A lab ignores the user's http_proxy when it connects to its nodes.
 func TestLab_BehindAProxy(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
@@ -111,15 +114,15 @@ func TestLab_BehindAProxy(t *testing.T) {
 	c.run(t, "labs/01-failover.sh", "--yes", "--no-protection").expect(t, 0, "No work was done until")
 }
 
-// An option without its value is named, and so is a setting that is no port.
+// The error names the invalid port setting, or the option that lacks its value.
 func TestScripts_BadInput(t *testing.T) {
 	noPort := shell{env: []string{"LEASEHOLD=" + program, "LEASEHOLD_BASE_PORT=abc"}}
 	noPort.run(t, "labs/00-hello-quorum.sh", "--yes").expect(t, 3, `invalid LEASEHOLD_BASE_PORT "abc"`)
 	shell{}.run(t, "./torture.sh", "pause", "--seed").expect(t, 1, "torture.sh: --seed needs a value")
 }
 
-// Scripts find what belongs to them when they are called through a symbolic link, from
-// another folder, and with a CDPATH.
+// The scripts find their helper files when they are called through a symbolic link, from another
+// directory, and with CDPATH set.
 func TestScripts_ThroughSymbolicLinks(t *testing.T) {
 	c := newCluster(t)
 	here, err := filepath.Abs(".")
@@ -145,9 +148,10 @@ func TestScripts_ThroughSymbolicLinks(t *testing.T) {
 	}
 }
 
-// A lab that starts cleans up after those that were killed. It knows one that runs by the
-// arguments that this one has written down.
-func TestLab_KnowsWhatStillRuns(t *testing.T) {
+// A new lab cleans up after labs that were killed. To recognize a lab that is still running, it
+// compares the arguments of the process with those that the lab saved in a file. The arguments must
+// therefore read back from the file unchanged.
+func TestLab_RecognizesARunningLabByItsArguments(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "arguments")
 	shell{}.run(t, "bash", "-c", `
 source lib.sh

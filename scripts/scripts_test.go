@@ -20,19 +20,20 @@ import (
 	"leasehold/internal/process"
 )
 
-// program is leasehold, built for these tests.
+// program is the path of the leasehold binary that TestMain builds.
 var program string
 
 func TestMain(m *testing.M) {
-	// Under nohup a HUP is ignored, after & in a script an INT is, and would be by every
-	// script that a test starts. What is caught here is not ignored there.
+	// nohup ignores SIGHUP, and a script's background job ignores SIGINT. Child processes inherit
+	// ignored signals, but not handlers. Installing a handler therefore restores the default
+	// behavior in the scripts that the tests start.
 	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM} {
 		if signal.Ignored(sig) {
 			signal.Notify(make(chan os.Signal, 1), sig)
 		}
 	}
-	// The tests wait for processes most of the time, so more of them run than there are
-	// processors. A flag -parallel comes later and counts.
+	// The tests mostly wait for processes, so more of them can run in parallel than there are CPUs.
+	// A -parallel flag on the command line is parsed later, and overrides this value.
 	if err := flag.Set("test.parallel", "6"); err != nil {
 		panic(err)
 	}
@@ -52,19 +53,19 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// shell runs commands with settings of its own.
+// shell runs commands in a working directory, with additional environment variables.
 type shell struct {
-	dir string // where it stands
+	dir string // the working directory; "" is the directory of the test
 	env []string
 }
 
-// result is what a command has said, stderr among it, and its exit code.
+// result is the combined stdout and stderr of a command, and its exit code.
 type result struct {
 	text string
 	code int // -1 if it was ended by a signal
 }
 
-// run gives a command two minutes.
+// run runs a command, and fails the test if the command takes longer than two minutes.
 func (s shell) run(t *testing.T, name string, args ...string) result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -80,12 +81,12 @@ func (s shell) run(t *testing.T, name string, args ...string) result {
 	return result{out.String(), cmd.ProcessState.ExitCode()}
 }
 
-// expect fails the test unless the command ended with that code and said all of that.
-func (r result) expect(t *testing.T, code int, said ...string) {
+// expect fails the test unless the command exited with the code and printed all the texts.
+func (r result) expect(t *testing.T, code int, texts ...string) {
 	t.Helper()
-	for _, text := range said {
+	for _, text := range texts {
 		if !strings.Contains(r.text, text) {
-			t.Errorf("it does not say %q:\n%s", text, r.text)
+			t.Errorf("the output lacks %q:\n%s", text, r.text)
 		}
 	}
 	if r.code != code {
@@ -93,20 +94,20 @@ func (r result) expect(t *testing.T, code int, said ...string) {
 	}
 }
 
-// cluster is a folder for cluster.sh, with ports of its own.
+// cluster is a directory and a range of ports for cluster.sh.
 type cluster struct {
 	shell
 	folder string
-	port   string // the base
+	port   string // the base port; node nN listens on port+N
 }
 
-// newCluster makes no folder and starts nothing. Whatever runs there at the end of the test
-// is stopped. The test runs beside others.
+// newCluster marks the test as parallel, and chooses a directory and ports. It does not create the
+// directory or start any node. Nodes that are still running at the end of the test are stopped.
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
 	t.Parallel()
 	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("SKIPPED: the scripts are not tested, for there is no bash here")
+		t.Skip("SKIPPED: the scripts are not tested, because bash is not installed")
 	}
 	return anotherCluster(t)
 }
@@ -120,7 +121,7 @@ func anotherCluster(t *testing.T) *cluster {
 		"LEASEHOLD_SERVER=", "LEASEHOLD_SERVE_FLAGS=",
 	}
 	t.Cleanup(func() {
-		stop := exec.Command("./cluster.sh", "stop") // the context of the test has ended
+		stop := exec.Command("./cluster.sh", "stop") // not c.do, because the test's context has already ended
 		stop.Env = append(os.Environ(), c.env...)
 		if out, err := stop.CombinedOutput(); err != nil {
 			t.Errorf("cluster.sh stop: %v\n%s", err, out)
@@ -146,7 +147,8 @@ func (c *cluster) do(t *testing.T, args ...string) result {
 	return c.run(t, "./cluster.sh", args...)
 }
 
-// running counts the nodes that answer, by what they say and not by what the script knows.
+// running counts the nodes that respond to HTTP requests. It does not rely on what cluster.sh
+// reports.
 func (c *cluster) running(t *testing.T) int {
 	t.Helper()
 	count := 0
@@ -158,7 +160,8 @@ func (c *cluster) running(t *testing.T) int {
 	return count
 }
 
-// write makes files with a text that is nobody's but the user's.
+// write creates files in the cluster's directory that stand for a user's own files. Each contains
+// "mine".
 func (c *cluster) write(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
@@ -170,7 +173,8 @@ func (c *cluster) write(t *testing.T, names ...string) {
 	}
 }
 
-// holdsOnly fails the test unless the folder holds these files, as written, and no others.
+// holdsOnly fails the test unless the cluster's directory contains exactly these files, unchanged
+// since write created them.
 func (c *cluster) holdsOnly(t *testing.T, names ...string) {
 	t.Helper()
 	var found []string
@@ -190,6 +194,6 @@ func (c *cluster) holdsOnly(t *testing.T, names ...string) {
 		t.Error(err)
 	}
 	if got, want := fmt.Sprint(found), fmt.Sprint(names); got != want {
-		t.Errorf("the folder holds %s, want %s", got, want)
+		t.Errorf("the directory contains %s, want %s", got, want)
 	}
 }

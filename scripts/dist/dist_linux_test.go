@@ -20,7 +20,7 @@ import (
 
 const version = "v1.2.3-rc.1"
 
-// build makes the files for this machine.
+// build builds the release files for Linux on this machine's architecture.
 func build(t *testing.T) release {
 	t.Helper()
 	r, err := newRelease(t.TempDir(), version)
@@ -33,20 +33,21 @@ func build(t *testing.T) release {
 	return r
 }
 
-// All files are the same when they are built again, by somebody with another umask. Each
-// does what it is for, as far as this machine has the tools to tell.
+// The build is reproducible: a second build with another umask produces identical files. The
+// subtests check the archive, the image and the Debian package, if the necessary tools are
+// installed.
 func TestDist(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program several times")
 	}
 	t.Chdir("../..")
-	t.Setenv("DPKG_DEB_COMPRESSOR_LEVEL", "1") // else xz takes most of the time
+	t.Setenv("DPKG_DEB_COMPRESSOR_LEVEL", "1") // otherwise xz takes most of the time
 	r := build(t)
 	defer syscall.Umask(syscall.Umask(0o077))
 	sums, err := os.ReadFile(filepath.Join(r.folder, "SHA256SUMS"))
 	again, errAgain := os.ReadFile(filepath.Join(build(t).folder, "SHA256SUMS"))
 	if err := errors.Join(err, errAgain); err != nil || !bytes.Equal(sums, again) || len(sums) == 0 {
-		t.Errorf("%v; the first time\n%s\nthe second\n%s", err, sums, again)
+		t.Errorf("want equal checksums, got the error %v, from the first build\n%s\nand from the second\n%s", err, sums, again)
 	}
 	t.Run("archive", func(t *testing.T) { checkArchive(t, r) })
 	t.Run("image", func(t *testing.T) { checkImage(t, r.file("_"+runtime.GOARCH+".image.tar")) })
@@ -63,18 +64,17 @@ func checkArchive(t *testing.T, r release) {
 	if err := os.WriteFile(program, files["leasehold_"+version+"/leasehold"], 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if said := output(t, exec.Command(program, "version")); !strings.HasPrefix(said, "leasehold "+version+" ") {
-		t.Errorf("the program says it is %q", said)
+	if printed := output(t, exec.Command(program, "version")); !strings.HasPrefix(printed, "leasehold "+version+" ") {
+		t.Errorf("the program reports the version %q, want %s", printed, version)
 	}
 	if licences := string(files["leasehold_"+version+"/LICENSES"]); !strings.Contains(licences, "==== github.com/hashicorp/raft v") ||
 		!strings.Contains(licences, "==== The Go standard library") || !strings.Contains(licences, "==== leasehold") {
-		t.Error("licences are missing")
+		t.Error("LICENSES lacks the license of Raft, of the Go standard library or of leasehold")
 	}
 	checkUnit(t, string(files["leasehold_"+version+"/deploy/leasehold.service"]), program)
 }
 
-// checkUnit has systemd look for mistakes in the unit, with the program where this test
-// has put it.
+// checkUnit verifies the unit file with systemd-analyze, after pointing it to the unpacked program.
 func checkUnit(t *testing.T, unit, program string) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip("NOT CHECKED: the unit, because systemd-analyze is not installed")
@@ -83,13 +83,13 @@ func checkUnit(t *testing.T, unit, program string) {
 	if err := os.WriteFile(file, []byte(strings.ReplaceAll(unit, "/usr/bin/leasehold", program)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if said := output(t, exec.Command("systemd-analyze", "verify", file)); said != "" {
-		t.Error(said)
+	if printed := output(t, exec.Command("systemd-analyze", "verify", file)); printed != "" {
+		t.Errorf("systemd-analyze found problems in the unit:\n%s", printed)
 	}
 }
 
-// checkImage follows both lists of what is in the image, and runs the program with nothing
-// else around it.
+// checkImage checks that the Docker manifest and the OCI manifest name the same blobs. It then runs
+// the program from the image's layer, in a chroot if the test runs as root.
 func checkImage(t *testing.T, image string) {
 	content, err := os.ReadFile(image)
 	if err != nil {
@@ -107,11 +107,11 @@ func checkImage(t *testing.T, image string) {
 	manifest := string(files["blobs/sha256/"+strings.TrimPrefix(index.Manifests[0].Digest, "sha256:")])
 	for _, blob := range append(docker[0].Layers, docker[0].Config) {
 		if hash := strings.TrimPrefix(blob, "blobs/sha256/"); !strings.Contains(manifest, hash) || digest(files[blob]) != hash {
-			t.Errorf("%s is not what it should be", blob)
+			t.Errorf("the blob %s is missing from the OCI manifest, or its content does not match its digest", blob)
 		}
 	}
 	if docker[0].RepoTags[0] != "leasehold:"+version {
-		t.Errorf("the tags are %q", docker[0].RepoTags)
+		t.Errorf("the tags are %q, want leasehold:%s", docker[0].RepoTags, version)
 	}
 
 	root := t.TempDir()
@@ -119,20 +119,20 @@ func checkImage(t *testing.T, image string) {
 	extract.Stdin = bytes.NewReader(files[docker[0].Layers[0]])
 	output(t, extract)
 	for _, program := range []string{"/leasehold", "/usr/bin/leasehold"} {
-		alone := exec.Command(root+program, "version")
+		cmd := exec.Command(root+program, "version")
 		if os.Geteuid() == 0 {
-			alone.Path, alone.Dir, alone.SysProcAttr = program, "/", &syscall.SysProcAttr{Chroot: root}
+			cmd.Path, cmd.Dir, cmd.SysProcAttr = program, "/", &syscall.SysProcAttr{Chroot: root}
 		}
-		if said := output(t, alone); !strings.Contains(said, version) {
-			t.Errorf("%s in the image prints %q", program, said)
+		if printed := output(t, cmd); !strings.Contains(printed, version) {
+			t.Errorf("%s in the image prints %q, want the version %s", program, printed, version)
 		}
 	}
 	if _, err := exec.LookPath("skopeo"); err != nil {
 		t.Skip("NOT CHECKED: whether other tools can read the image, because skopeo is not installed")
 	}
 	for _, form := range []string{"oci-archive:", "docker-archive:"} {
-		if said := output(t, exec.Command("skopeo", "inspect", form+image)); !strings.Contains(said, `"Architecture": "`+runtime.GOARCH) {
-			t.Errorf("%s%s: %s", form, image, said)
+		if printed := output(t, exec.Command("skopeo", "inspect", form+image)); !strings.Contains(printed, `"Architecture": "`+runtime.GOARCH) {
+			t.Errorf("skopeo inspect %s%s does not report the architecture %s: %s", form, image, runtime.GOARCH, printed)
 		}
 	}
 }
@@ -142,12 +142,12 @@ func checkDebian(t *testing.T, file string) {
 		t.Skip("NOT CHECKED: the Debian package, because dpkg-deb is not installed")
 	}
 	if got := output(t, exec.Command("dpkg-deb", "--field", file, "Version", "Architecture")); got != "Version: 1.2.3~rc.1\nArchitecture: "+runtime.GOARCH+"\n" {
-		t.Errorf("got %q", got)
+		t.Errorf("the package's fields are %q, want version 1.2.3~rc.1 and architecture %s", got, runtime.GOARCH)
 	}
 	list := output(t, exec.Command("dpkg-deb", "--contents", file))
 	for _, want := range []string{"./usr/bin/leasehold", "./usr/lib/systemd/system/leasehold.service", "./usr/lib/sysusers.d/leasehold.conf", "./etc/default/leasehold"} {
 		if !strings.Contains(list, want+"\n") {
-			t.Errorf("%s is not in it:\n%s", want, list)
+			t.Errorf("the package lacks %s:\n%s", want, list)
 		}
 	}
 }
@@ -166,12 +166,12 @@ func TestZipFile_ContainsTheProgramAndTheLicenses(t *testing.T) {
 	defer archive.Close()
 	for name, want := range map[string]string{"leasehold.exe": "program", "LICENSES": "licenses"} {
 		if got, err := fs.ReadFile(archive, "leasehold_"+version+"/"+name); string(got) != want {
-			t.Errorf("%s: got %q, %v", name, got, err)
+			t.Errorf("%s: got %q, %v, want %q", name, got, err, want)
 		}
 	}
 }
 
-// Debian's own order is that of the releases.
+// dpkg must sort the Debian versions in the order of the releases.
 func TestDebianVersion(t *testing.T) {
 	rising := []string{"3f2a1b0", "v0.1.0-rc.1", "v0.1.0", "v0.1.0-4-g3f2a1b0", "v0.2.0"}
 	if _, err := exec.LookPath("dpkg"); err != nil {
@@ -185,11 +185,11 @@ func TestDebianVersion(t *testing.T) {
 	}
 }
 
-// What cannot be part of the name of a file or an image is refused.
+// A version is refused if it cannot be part of a file name or an image tag.
 func TestNewRelease_Version(t *testing.T) {
 	for _, bad := range []string{"", "release/1", "-v", "v1 2", "v1+x"} {
 		if _, err := newRelease(t.TempDir(), bad); err == nil || !strings.Contains(err.Error(), "invalid version") {
-			t.Errorf("%q: %v", bad, err)
+			t.Errorf("newRelease with the version %q returned %v, want an invalid version error", bad, err)
 		}
 	}
 }

@@ -9,13 +9,14 @@ import (
 	"testing/fstest"
 )
 
-// Each case is a small module. A line that breaks a rule says so at its end:
-// "// want RULE". All other lines must pass.
+// Each case is a small module. A line that breaks a rule ends with the comment "// want RULE", and
+// all other lines must pass. The rule "arrows" checks imports: an arrow is an allowed import from
+// one package to another.
 var cases = []struct {
 	name  string
 	files map[string]string
 }{
-	{"everything as it should be", map[string]string{
+	{"no violations", map[string]string{
 		"main.go":                  "package main\n\nimport (\n\t_ \"leasehold/cli\"\n\t\"os\"\n)\n\nfunc main() { os.Exit(1) }\n",
 		"cli/a.go":                 "package cli\n\nimport (\n\t\"fmt\"\n\t_ \"leasehold/client\"\n\t_ \"leasehold/cluster\"\n\t_ \"leasehold/httpapi\"\n)\n\nfunc f() { fmt.Println() }\n",
 		"httpapi/a.go":             "package httpapi\n\nimport (\n\t_ \"leasehold/cluster\"\n\t_ \"leasehold/httpapi/wire\"\n\t_ \"leasehold/lease\"\n)\n",
@@ -28,25 +29,25 @@ var cases = []struct {
 		"lease/a.go":               "package lease\n\nimport (\n\t_ \"github.com/tidwall/btree\"\n\t\"time\"\n)\n\nconst second = time.Second\n",
 		"client/a.go":              "package client\n\nimport (\n\t_ \"leasehold/httpapi/wire\"\n\t_ \"leasehold/lease\"\n)\n",
 	}},
-	{"an arrow that points back", map[string]string{
+	{"an import of a higher layer", map[string]string{
 		"lease/a.go": "package lease\n\nimport _ \"leasehold/fsm\" // want arrows\n",
 		"fsm/a.go":   "package fsm\n",
 	}},
-	{"an arrow to the side", map[string]string{
+	{"an import of an unrelated package", map[string]string{
 		"client/a.go":    "package client\n\nimport _ \"leasehold/transport\" // want arrows\n",
 		"transport/a.go": "package transport\n\nimport _ \"leasehold/lease\" // want arrows\n",
 		"lease/a.go":     "package lease\n",
 	}},
-	{"a file for another system has arrows too", map[string]string{
+	{"an import in a file for another system", map[string]string{
 		"fsm/a.go":       "package fsm\n",
 		"fsm/a_plan9.go": "package fsm\n\nimport _ \"leasehold/transport\" // want arrows\n",
 		"transport/a.go": "package transport\n",
 	}},
-	{"other people's packages in lease", map[string]string{
+	{"third-party imports in lease", map[string]string{
 		"lease/a.go":      "package lease\n\nimport _ \"github.com/hashicorp/go-hclog\" // want arrows\n",
 		"lease/a_test.go": "package lease\n\nimport _ \"pgregory.net/rapid\"\n",
 	}},
-	{"anything in httpapi/wire", map[string]string{
+	{"imports in httpapi/wire", map[string]string{
 		"httpapi/wire/a.go": "package wire\n\nimport _ \"leasehold/lease\" // want arrows\nimport _ \"gopkg.in/yaml.v3\" // want arrows\n",
 		"lease/a.go":        "package lease\n",
 	}},
@@ -66,7 +67,7 @@ var cases = []struct {
 		"cli/a.go":                 "package cli\n\nimport _ \"leasehold/cluster/clustertest\" // want arrows\n",
 		"cluster/clustertest/a.go": "package clustertest\n",
 	}},
-	{"a package that nobody decided about", map[string]string{
+	{"a package without import rules", map[string]string{
 		"helpers/a.go": "package helpers // want arrows\n",
 	}},
 	{"the clock in the state machine", map[string]string{
@@ -151,7 +152,7 @@ func f() {
 		"httpapi/another.go":  "package httpapi\n\nfunc g() { panic(1) } // want panic\n",
 		"cli/a.go":            "package cli\n\nimport \"os\"\n\nfunc f() { os.Exit(1) }\n",
 	}},
-	{"another module, and what Go passes over", map[string]string{
+	{"other modules and directories that Go ignores", map[string]string{
 		"examples/go.mod":      "module examples\n",
 		"examples/a/a.go":      "package nobody\n",
 		"lease/testdata/a.go":  "package nobody\n",
@@ -192,16 +193,16 @@ func TestLint(t *testing.T) {
 	}
 }
 
-// A file that is not Go is an error that names the place.
+// A syntax error is reported with its file and line.
 func TestLint_Syntax(t *testing.T) {
 	_, err := lint(fstest.MapFS{"lease/b.go": {Data: []byte("package lease\n\nfunc (\n")}})
 	if err == nil || !strings.Contains(err.Error(), "lease/b.go:3:") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error at lease/b.go:3", err)
 	}
 }
 
-// An arrow leads to a package that has arrows too. A spelling mistake would otherwise
-// forbid a good import without saying why.
+// Every package that the arrows table allows as an import must have its own entry in the table.
+// Otherwise a misspelled name would forbid a valid import without an explanation.
 func TestArrows_Known(t *testing.T) {
 	for from, ends := range arrows {
 		for _, to := range ends {
