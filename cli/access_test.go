@@ -7,7 +7,7 @@ import (
 
 func TestClusterID_CommandsUseThatClusterOnly(t *testing.T) {
 	t.Parallel()
-	s := start(t, filepath.Join(t.TempDir(), "data"), dead(t))
+	s := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t))
 	status, err := s.api(t).Status(t.Context(), s.address)
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ func withholdGrants(t *testing.T, s *server) (proxy string, awaitGrant func()) {
 	t.Helper()
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.address})
 	granted := make(chan struct{}, 100)
-	proxy = handle(t, func(w http.ResponseWriter, r *http.Request) {
+	proxy = fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/acquire" {
 			node.ServeHTTP(w, r)
 			return
@@ -34,11 +34,11 @@ func withholdGrants(t *testing.T, s *server) (proxy string, awaitGrant func()) {
 	}
 }
 
-// The server never takes a grant back, so a command that is interrupted between the grant and
-// the response releases it.
+// The server does not end a grant when the client disconnects. A command that is interrupted
+// between the grant and the response must therefore release the grant itself.
 func TestInterruptedWait_ReleasesItsGrant(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	for command, rest := range map[string][]string{"acquire": nil, "hold": nil, "exec": {"--", "true"}, "elect": {"--", "true"}} {
 		proxy, awaitGrant := withholdGrants(t, s)
 		p := launch(t, proxy, append([]string{command, "--ttl", "1h", "--wait", "1m", command}, rest...)...)
@@ -54,7 +54,7 @@ func TestInterruptedWait_ReleasesItsGrant(t *testing.T) {
 // Another process may have repeated a request ID that the user chose, and may be using its grant.
 func TestInterruptedWait_KeepsTheGrantOfAGivenRequestID(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	proxy, awaitGrant := withholdGrants(t, s)
 	p := launch(t, proxy, "acquire", "--ttl", "1h", "--wait", "1m", "--request-id", "r1", "a")
 	awaitGrant()
@@ -70,7 +70,7 @@ func TestInterruptedWait_PythonReleasesItsGrant(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it needs Python; make check runs it")
 	}
-	s := alone(t)
+	s := startSingleNode(t)
 	proxy, awaitGrant := withholdGrants(t, s)
 	c := inPython(t, `
 import signal
@@ -83,7 +83,7 @@ except KeyboardInterrupt:
 	if err := c.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
-	c.says(t, "interrupted")
-	c.ends(t, 0)
+	c.expectOutput(t, "interrupted")
+	c.expectExit(t, 0)
 	s.wasReleased(t, "jobs/a")
 }

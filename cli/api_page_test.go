@@ -74,7 +74,7 @@ func TestAPIPage(t *testing.T) {
 	if *update {
 		order = slices.All // the indexes on the page should increase from top to bottom
 	}
-	checkAPIPage(t, world{scheme: "http", client: http.DefaultClient}, order)
+	checkAPIPage(t, pageSetup{scheme: "http", client: http.DefaultClient}, order)
 }
 
 // The examples print the same output over TLS. Here they run in the order of the page, so the two
@@ -88,22 +88,22 @@ func TestAPIPage_TLS(t *testing.T) {
 		t.Skip("TestAPIPage is rewriting the page")
 	}
 	dir := t.TempDir()
-	flags, trusting := certified(t, dir)
-	checkAPIPage(t, world{
+	flags, trusting := issueCertificate(t, dir)
+	checkAPIPage(t, pageSetup{
 		scheme: "https", flags: flags, env: []string{"CURL_CA_BUNDLE=" + filepath.Join(dir, "ca.pem")},
 		client: &http.Client{Transport: &http.Transport{TLSClientConfig: trusting}},
 	}, slices.All)
 }
 
-// world describes how the test and the examples reach the nodes.
-type world struct {
+// pageSetup describes how the test and the examples reach the nodes.
+type pageSetup struct {
 	scheme string
-	flags  []string // of the nodes
-	env    []string // of the shell
+	flags  []string // additional flags for the nodes
+	env    []string // additional environment variables for the shell that runs the examples
 	client *http.Client
 }
 
-func checkAPIPage(t *testing.T, w world, order func([]*block) iter.Seq2[int, *block]) {
+func checkAPIPage(t *testing.T, w pageSetup, order func([]*block) iter.Seq2[int, *block]) {
 	for _, program := range []string{"bash", "curl"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Fatalf("this test needs %s, as the README says: %v", program, err)
@@ -113,7 +113,7 @@ func checkAPIPage(t *testing.T, w world, order func([]*block) iter.Seq2[int, *bl
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := pageOf(t, string(source))
+	page := parsePage(t, string(source))
 	nodes := w.startThree(t)
 	for _, b := range order(page.blocks) {
 		w.settle(t, nodes)
@@ -134,7 +134,7 @@ func checkAPIPage(t *testing.T, w world, order func([]*block) iter.Seq2[int, *bl
 }
 
 // sameForm ignores what differs from run to run, and hides no other difference.
-func TestAPIPage_FormIsNarrow(t *testing.T) {
+func TestAPIPage_ComparisonIgnoresOnlyVaryingValues(t *testing.T) {
 	const printed = `{"cluster_id":"05710379a72ee42f","remaining_ms":12,"at":"2026-12-01T00:52:13.745Z","request_id":"r-NAGU5SNMCKNZKZUIO5TANLJIMA",` +
 		`"token":4,"detail":"token 4 is live","ttl_ms":100,"index":6}` + "\n"
 	same := strings.NewReplacer("0571", "abcd", "12,", "7,", "52:13", "53:14", "r-NAG", "r-ABC", `"token":4`, `"token":9`, "token 4", "token 9", ":6}", ":10}")
@@ -150,7 +150,7 @@ func TestAPIPage_FormIsNarrow(t *testing.T) {
 		}
 	}
 	if long := strings.Repeat(printed, 3); unfold(fold(long)) != long || fold(long) == long {
-		t.Errorf("folded and unfolded: %s", unfold(fold(long)))
+		t.Errorf("fold must change a long text and unfold must restore it; got after both: %s", unfold(fold(long)))
 	}
 }
 
@@ -169,9 +169,9 @@ type page struct {
 	rest   string
 }
 
-// pageOf parses a page. The commands of an example are in a fenced block of the type "sh". Their
+// parsePage parses a page. The commands of an example are in a fenced block of the type "sh". Their
 // output, if they have any, is in the fenced block that follows immediately.
-func pageOf(t *testing.T, source string) page {
+func parsePage(t *testing.T, source string) page {
 	t.Helper()
 	var p page
 	var text strings.Builder
@@ -182,14 +182,14 @@ func pageOf(t *testing.T, source string) page {
 				return strings.Join(lines[i:end], ""), end
 			}
 		}
-		t.Fatalf("%s:%d: the fence does not end", apiPage, i)
+		t.Fatalf("%s:%d: the fenced block is not closed", apiPage, i)
 		return "", 0
 	}
 	for i := 0; i < len(lines); i++ {
 		text.WriteString(lines[i])
 		if lines[i] != "```sh\n" {
 			if strings.HasPrefix(lines[i], "```") {
-				t.Fatalf("%s:%d: this fence belongs to no commands", apiPage, i+1)
+				t.Fatalf("%s:%d: this fenced block does not follow a block of commands", apiPage, i+1)
 			}
 			continue
 		}
@@ -217,11 +217,11 @@ func (p page) String() string {
 	return text.String() + p.rest
 }
 
-// foldedWidth is about how wide the lines of JSON on the page are.
+// foldedWidth is the approximate maximum width of a line of JSON on the page.
 const foldedWidth = 132
 
-// fold breaks long lines of JSON after commas, for people. Each further line
-// begins with a space, which no line of the server does.
+// fold breaks long lines of JSON after commas, to make them readable. Each continuation line begins
+// with a space. The server prints no such lines, so unfold can reverse the change.
 func fold(text string) string {
 	var out strings.Builder
 	for line := range strings.Lines(text) {
@@ -230,7 +230,7 @@ func fold(text string) string {
 			continue
 		}
 		width := 0
-		for _, member := range members(line) {
+		for _, member := range splitAfterCommas(line) {
 			if width > 0 && width+len(member) > foldedWidth {
 				out.WriteString("\n ")
 				width = 1
@@ -244,8 +244,8 @@ func fold(text string) string {
 
 func unfold(text string) string { return strings.ReplaceAll(text, "\n ", "") }
 
-// members cuts a line of JSON after each comma that does not stand in a string.
-func members(line string) (parts []string) {
+// splitAfterCommas splits a line of JSON after each comma that is not inside a string.
+func splitAfterCommas(line string) (parts []string) {
 	quoted, start := false, 0
 	for i := 0; i < len(line); i++ {
 		switch {
@@ -263,7 +263,7 @@ func members(line string) (parts []string) {
 
 // startThree starts the cluster that the page describes. n1 always wins the first election, because
 // the other nodes have much longer timeouts.
-func (w world) startThree(t *testing.T) []*server {
+func (w pageSetup) startThree(t *testing.T) []*server {
 	t.Helper()
 	members, dir := reserveMembers(t, 3), t.TempDir()
 	var nodes []*server
@@ -272,7 +272,7 @@ func (w world) startThree(t *testing.T) []*server {
 		if i == 0 {
 			timeout = "4s" // with less it steps down when a busy machine stalls
 		}
-		nodes = append(nodes, begin(t, filepath.Join(dir, m.ID), m.Address, append([]string{
+		nodes = append(nodes, startAsync(t, filepath.Join(dir, m.ID), m.Address, append([]string{
 			"--id", m.ID, "--cluster", members.String(), "--heartbeat-timeout", timeout, "--election-timeout", timeout,
 		}, w.flags...)...))
 	}
@@ -285,7 +285,7 @@ func (w world) startThree(t *testing.T) []*server {
 // settle makes n1 the leader again if it has lost the leadership, and then waits until
 // every node is ready and has applied the leader's log. A person who pastes the examples is slow
 // enough not to need that wait.
-func (w world) settle(t *testing.T, nodes []*server) {
+func (w pageSetup) settle(t *testing.T, nodes []*server) {
 	t.Helper()
 	n1 := nodes[0]
 	n1.until(t, "n1 leads", func() bool {
@@ -305,9 +305,9 @@ func (w world) settle(t *testing.T, nodes []*server) {
 	}
 }
 
-func (w world) url(n *server, path string) string { return w.scheme + "://" + n.address + path }
+func (w pageSetup) url(n *server, path string) string { return w.scheme + "://" + n.address + path }
 
-func (w world) isReady(n *server) bool {
+func (w pageSetup) isReady(n *server) bool {
 	r, err := w.client.Get(w.url(n, "/readyz"))
 	if err != nil {
 		return false
@@ -317,7 +317,7 @@ func (w world) isReady(n *server) bool {
 }
 
 // status returns the status of a node, or the zero value if the node does not respond.
-func (w world) status(n *server) (st wire.Status) {
+func (w pageSetup) status(n *server) (st wire.Status) {
 	r, err := w.client.Get(w.url(n, "/v1/status"))
 	if err != nil {
 		return st
@@ -331,7 +331,7 @@ func (w world) status(n *server) (st wire.Status) {
 
 // run runs the commands of one example in a new shell, and returns their standard output and
 // standard error. It translates between the addresses on the page and the addresses of the nodes.
-func (w world) run(t *testing.T, nodes []*server, commands string) string {
+func (w pageSetup) run(t *testing.T, nodes []*server, commands string) string {
 	t.Helper()
 	toTest, toPage := []string{"/tmp/", t.TempDir() + "/"}, []string{"\r\n", "\n"}
 	for i, n := range nodes {

@@ -13,7 +13,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 )
 
-// Flags are understood wherever they stand, and each keeps its value.
+// Flags are accepted before and after the arguments, and each flag keeps its value.
 func TestInterspersed_PutsFlagsBeforeArguments(t *testing.T) {
 	for _, tt := range []struct{ line, want string }{
 		{"get NAME", "get -- NAME"},
@@ -28,7 +28,7 @@ func TestInterspersed_PutsFlagsBeforeArguments(t *testing.T) {
 		{"acquire --value= NAME", "acquire --value= -- NAME"},
 		{"acquire --value=a=b NAME", "acquire --value=a=b -- NAME"},
 		{"acquire --json=false NAME", "acquire --json=false -- NAME"},
-		{"acquire --json -- --ttl 5s", "acquire --json -- --ttl 5s"}, // after -- nothing is a flag
+		{"acquire --json -- --ttl 5s", "acquire --json -- --ttl 5s"}, // words after -- are not flags
 		{"acquire a -- -b", "acquire -- a -b"},
 		{"acquire - --json", "acquire --json -- -"},
 		{"get NAME --nosuch x", "get --nosuch -- NAME x"},
@@ -49,37 +49,35 @@ func TestInterspersed_PutsFlagsBeforeArguments(t *testing.T) {
 	}
 }
 
-// A flag at the end of the line without its value does not swallow the name.
+// If the last flag lacks its value, the flag must not take the lease name as its value.
 func TestRun_FlagWithoutItsValue_IsAUsageError(t *testing.T) {
-	run(t, dead(t), "acquire", "NAME", "--ttl").expect(t, exitUsage, "", "leasehold acquire: flag needs an argument: --ttl\n")
+	run(t, unusedAddress(t), "acquire", "NAME", "--ttl").expect(t, exitUsage, "", "leasehold acquire: flag needs an argument: --ttl\n")
 }
 
-// A lease may be called as a command of the library is.
-func TestRun_LeaseCalledHelp_IsALease(t *testing.T) {
+// urfave/cli has the built-in commands "help" and "h". They must not hide leases with these names.
+func TestRun_LeaseMayHaveTheNameOfACommand(t *testing.T) {
 	t.Parallel()
-	server := handle(t, newFakeNode().ServeHTTP)
+	server := fakeServer(t, newFakeNode().ServeHTTP)
 	for _, name := range []string{"help", "h", "get"} {
 		run(t, server, "get", name).expect(t, exitDone, "name   "+name, "")
 	}
 }
 
-// Help comes on stdout, whatever else the line says.
-func TestRun_Help_IsNoError(t *testing.T) {
+func TestRun_Help_PrintsToStdoutAndSucceeds(t *testing.T) {
 	for _, line := range []string{"--help", "help", "help acquire", "acquire --help", "acquire NAME --ttl 5s -h"} {
-		run(t, dead(t), strings.Fields(line)...).expect(t, exitDone, "USAGE:", "")
+		run(t, unusedAddress(t), strings.Fields(line)...).expect(t, exitDone, "USAGE:", "")
 	}
 }
 
-// The shell is offered commands, and flags of a command.
 func TestRun_Completion_OffersCommandsAndFlags(t *testing.T) {
-	was := os.Args // where the library looks for the word before the cursor
-	defer func() { os.Args = was }()
+	savedArgs := os.Args // urfave/cli reads the word before the cursor from os.Args
+	defer func() { os.Args = savedArgs }()
 
 	os.Args = []string{"leasehold", completionFlag}
-	run(t, dead(t), completionFlag).expect(t, exitDone, "acquire\n", "")
+	run(t, unusedAddress(t), completionFlag).expect(t, exitDone, "acquire\n", "")
 
 	os.Args = []string{"leasehold", "acquire", "--rec", completionFlag}
-	run(t, dead(t), "acquire", "--rec", completionFlag).expect(t, exitDone, "--reclaim\n", "")
+	run(t, unusedAddress(t), "acquire", "--rec", completionFlag).expect(t, exitDone, "--reclaim\n", "")
 }
 
 // The test visits every flag, so that it also covers an integer flag of a type that is added later.

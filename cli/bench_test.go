@@ -14,8 +14,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// runBench runs one, and a longer one if few operations fell into the time measured, as on a
-// machine that is busy with other things.
+// runBench runs "leasehold bench". If the benchmark measured too few operations, which happens on a
+// busy machine, runBench repeats it with a longer duration.
 func runBench(t *testing.T, server string, args ...string) (r result, b bench.Result) {
 	t.Helper()
 	for duration := 600 * time.Millisecond; duration < 10*time.Second && b.Operations < 30; duration *= 3 {
@@ -25,27 +25,28 @@ func runBench(t *testing.T, server string, args ...string) (r result, b bench.Re
 		}
 		b = bench.Result{}
 		if err := json.Unmarshal([]byte(r.stdout), &b); err != nil {
-			t.Fatalf("%v in %q", err, r.stdout)
+			t.Fatalf("decode the JSON output: %v in %q", err, r.stdout)
 		}
 	}
 	return r, b
 }
 
-// Both kinds of work are counted, and leave nothing held behind, whoever makes the calls.
+// The workloads "cycle" and "renew" report consistent figures and release all their leases, both
+// with and without --programs.
 func TestBench_CountsOperationsAndCleansUp(t *testing.T) {
 	t.Parallel()
-	for _, by := range []struct {
+	for _, tt := range []struct {
 		work     string
 		programs int
 	}{{"cycle", 0}, {"renew", 0}, {"cycle", 1}, {"renew", 3}} {
-		work, node := by.work, newFakeNode()
-		r, b := runBench(t, handle(t, node.ServeHTTP), "--work", work, "--programs", fmt.Sprint(by.programs))
-		if b.Programs != by.programs {
-			t.Errorf("%s: by %d programs", work, b.Programs)
+		work, node := tt.work, newFakeNode()
+		r, b := runBench(t, fakeServer(t, node.ServeHTTP), "--work", work, "--programs", fmt.Sprint(tt.programs))
+		if b.Programs != tt.programs {
+			t.Errorf("%s: the result reports %d programs, want %d", work, b.Programs, tt.programs)
 		}
 		r.expect(t, exitDone, "", "")
 		if b.Operations == 0 || b.PerSecond != float64(b.Operations)/(float64(b.DurationMillis)/1000) || len(b.Errors) != 0 || b.Work != work {
-			t.Errorf("%s: %+v", work, b)
+			t.Errorf("%s: got %+v, want this workload, some operations, a matching rate and no errors", work, b)
 		}
 		if b.P50 <= 0 || b.P50 > b.P99 || b.P99 > b.P999 || b.P999 > b.Max {
 			t.Errorf("%s: latencies %+v are out of order", work, b)
@@ -56,28 +57,27 @@ func TestBench_CountsOperationsAndCleansUp(t *testing.T) {
 	}
 }
 
-// The text form names each figure.
-func TestBench_Text(t *testing.T) {
+func TestBench_TextOutputLabelsTheFigures(t *testing.T) {
 	t.Parallel()
-	server := handle(t, newFakeNode().ServeHTTP)
+	server := fakeServer(t, newFakeNode().ServeHTTP)
 	r := expectLine(t, server, "bench --duration TIME --warmup 0s --clients 1", exitDone, "errors      none\n", "")
 	r.expect(t, exitDone, "ops/s ", "")
 }
 
-// When leadership moves the load follows, the failed tries are counted by their
-// code, and operations go on.
+// After a change of leader, the benchmark continues at the new leader, and counts the failed
+// attempts by error code.
 func TestBench_LeaderMoves_FollowsIt(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
 	}
 	node := newFakeNode()
-	next := handle(t, node.ServeHTTP)
+	next := fakeServer(t, node.ServeHTTP)
 	var calls atomic.Int64
-	old := handle(t, func(w http.ResponseWriter, r *http.Request) {
+	old := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if calls.Add(1) > 8 {
 			w.Header().Set("Location", next+r.RequestURI)
-			answer(w, 307, wire.Problem{Code: "not_leader", Detail: "n2 leads"})
+			respond(w, 307, wire.Problem{Code: "not_leader", Detail: "n2 leads"})
 			return
 		}
 		node.ServeHTTP(w, r)
@@ -92,16 +92,16 @@ func TestBench_LeaderMoves_FollowsIt(t *testing.T) {
 	}
 }
 
-// Answers that are lost do not stop a client: the grant it may have is
-// reclaimed, and the tries count as failed.
-func TestBench_AnswersLost_Reclaims(t *testing.T) {
+// A lost response does not stop a client. The client counts the attempt as failed, and reclaims the
+// grant that the attempt may have created.
+func TestBench_LostResponses_ReclaimsTheGrant(t *testing.T) {
 	t.Parallel()
 	for _, work := range []string{"cycle", "renew", "poll"} {
 		node := newFakeNode()
 		var calls atomic.Int64
-		server := handle(t, func(w http.ResponseWriter, r *http.Request) {
+		server := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 			if calls.Add(1)%20 == 0 {
-				node.ServeHTTP(discard{}, r) // it happens, but nobody hears of it
+				node.ServeHTTP(discard{}, r) // the request is applied, but its response is lost
 				if conn, _, err := w.(http.Hijacker).Hijack(); err == nil {
 					conn.Close()
 				}
@@ -117,14 +117,15 @@ func TestBench_AnswersLost_Reclaims(t *testing.T) {
 	}
 }
 
-// A lease that all want goes from one to the next. In the queue everybody has a turn in
-// turn, for two requests each; who polls asks more often than that.
-func TestBench_OneLease(t *testing.T) {
+// All clients compete for one lease. Clients that wait in the queue get the lease in order, and
+// need about two requests for each turn: an acquire and a release. Clients that poll need more
+// requests.
+func TestBench_ContendedLease_PassesBetweenClients(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
 	}
-	node := start(t, filepath.Join(t.TempDir(), "data"), dead(t))
+	node := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t))
 	for _, work := range []string{"queue", "poll"} {
 		r, b := runBench(t, node.address, "--work", work, "--hold", "5ms", "--poll-every", "4ms", "--duration", "2s")
 		r.expect(t, exitDone, "", "")
@@ -133,17 +134,17 @@ func TestBench_OneLease(t *testing.T) {
 			t.Fatalf("%s: %+v; want some turns of at least 5 ms in 2 s", work, b)
 		}
 		if h.P50 <= 0 || h.P99 < h.P50 || h.Most*4 < b.Operations || h.Fewest*4 > b.Operations {
-			t.Errorf("%s: %d turns, and %+v", work, b.Operations, *h)
+			t.Errorf("%s: the handover figures are inconsistent with %d turns: %+v", work, b.Operations, *h)
 		}
 		if work == "queue" && (h.InQueue == 0 || h.OutOfTurn != 0 || h.Requests > 4) {
 			t.Errorf("the queue was not fair: %+v", *h)
 		}
 		if work == "poll" && (h.Requests <= 2 || h.InQueue != 0) {
-			t.Errorf("polling takes more than 2 requests a turn: %+v", *h)
+			t.Errorf("got %+v, want more than 2 requests per turn and no queueing when clients poll", *h)
 		}
 	}
 	if r := run(t, node.address, "list"); strings.Contains(r.stdout, "bench") {
-		t.Errorf("still held:\n%s", r.stdout)
+		t.Errorf("the benchmark did not release its lease:\n%s", r.stdout)
 	}
 }
 
@@ -153,22 +154,22 @@ func (discard) Header() http.Header         { return http.Header{} }
 func (discard) Write(b []byte) (int, error) { return len(b), nil }
 func (discard) WriteHeader(int)             {}
 
-// A request that is wrong stays wrong: the bench ends with it. During the warm-up there
-// are no figures yet.
+// Retrying an invalid request cannot help, so the benchmark fails. It prints no figures, because it
+// is still in its warm-up.
 func TestBench_BadRequest_EndsTheBench(t *testing.T) {
 	t.Parallel()
-	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
+	server := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
-			answer(w, 400, wire.Problem{Code: "invalid_argument", Detail: "ttl_ms is above its bound"})
+			respond(w, 400, wire.Problem{Code: "invalid_argument", Detail: "ttl_ms is above its bound"})
 			return
 		}
-		answer(w, 200, wire.Lease{Name: strings.TrimPrefix(r.URL.Path, "/v1/leases/")})
+		respond(w, 200, wire.Lease{Name: strings.TrimPrefix(r.URL.Path, "/v1/leases/")})
 	})
 	for _, work := range []string{"cycle", "renew"} {
 		r, _ := runBench(t, server, "--work", work, "--duration", "1m", "--warmup", "1m")
 		r.expect(t, exitError, "", "invalid_argument: ttl_ms is above its bound")
 		if r.stdout != "" {
-			t.Errorf("%s: nothing was measured, and it printed\n%s", work, r.stdout)
+			t.Errorf("%s: nothing was measured, but the command printed\n%s", work, r.stdout)
 		}
 	}
 }

@@ -8,28 +8,29 @@ import (
 	"testing"
 )
 
-// One backup is restored twice. The second node finds the first node, and stays down even after the
-// first node has stopped.
+// A node is restored from a backup while the original node is still running. The restored node
+// detects this conflict and refuses to start, even after the original node has stopped, until the
+// operator runs clear-conflict.
 func TestClearConflict_LetsTheNodeStartAgain(t *testing.T) {
 	t.Parallel()
-	dir, address := t.TempDir(), dead(t)
+	dir, address := t.TempDir(), unusedAddress(t)
 	file, data := filepath.Join(dir, "backup"), filepath.Join(dir, "data")
-	other := alone(t)
+	other := startSingleNode(t)
 	save(t, other.address, file)
 	restore(t, file, data, address)
-	begin(t, data, address, "--join", other.address).refused(t, exitRemoved, "another life")
+	startAsync(t, data, address, "--join", other.address).expectFailure(t, exitRemoved, "another life")
 	other.stop(t)
-	begin(t, data, address).refused(t, exitRemoved, "leasehold clear-conflict --data DIR")
+	startAsync(t, data, address).expectFailure(t, exitRemoved, "leasehold clear-conflict --data DIR")
 
 	identity := filepath.Join(data, "node.json")
 	isRoot := os.Chown(identity, 1234, 4321) == nil
 	r := run(t, "", "clear-conflict", "--data", data)
 	if r.code != exitDone || !strings.Contains(r.stdout, "cleared the conflict of n1") {
-		t.Fatalf("got %+v", r)
+		t.Fatalf("clear-conflict returned %+v, want it to clear the conflict of n1", r)
 	}
 	var stat syscall.Stat_t
 	if err := syscall.Stat(identity, &stat); err != nil || isRoot && (stat.Uid != 1234 || stat.Gid != 4321) {
-		t.Errorf("node.json belongs to %d:%d, error %v", stat.Uid, stat.Gid, err)
+		t.Errorf("node.json belongs to %d:%d (error %v), want the unchanged owner 1234:4321", stat.Uid, stat.Gid, err)
 	}
 	s := start(t, data, address)
 	s.acquire(t, "jobs/a")
@@ -38,13 +39,13 @@ func TestClearConflict_LetsTheNodeStartAgain(t *testing.T) {
 
 func TestClearConflict_WithoutAConflict_ChangesNothing(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	for _, tt := range []struct {
 		data string
 		code int
 		want string
 	}{
-		{useOnce(t, 1).copy(t), exitDone, "n1 has no saved conflict"},
+		{newUsedDir(t, 1).copy(t), exitDone, "n1 has no saved conflict"},
 		{s.data, exitError, "in use by another process"},
 		{t.TempDir(), exitError, "is not the data directory of a node"},
 	} {

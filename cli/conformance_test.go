@@ -10,13 +10,13 @@ import (
 func TestConformance_ListsTheSelectedScenarios(t *testing.T) {
 	all := run(t, "", "conformance", "--list").stdout
 	if lines := strings.Count(all, "\n"); lines != 1+len(conformance.Scenarios()) {
-		t.Errorf("the list has %d lines:\n%s", lines, all)
+		t.Errorf("the list has %d lines, want a heading and one line per scenario:\n%s", lines, all)
 	}
 	if first := run(t, "", "conformance", "--list", "--level", "1").stdout; !strings.Contains(first, "\n1 ") || strings.Contains(first, "\n2 ") {
-		t.Errorf("level 1 lists:\n%s", first)
+		t.Errorf("--level 1 must list only scenarios of level 1, but lists:\n%s", first)
 	}
 	if two := run(t, "", "conformance", "--list", "--only", "elect,hold").stdout; strings.Count(two, "\n") != 3 {
-		t.Errorf("--only lists:\n%s", two)
+		t.Errorf("--only must list a heading and two scenarios, but lists:\n%s", two)
 	}
 }
 

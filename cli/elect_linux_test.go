@@ -15,71 +15,73 @@ import (
 	"leasehold/client"
 )
 
-// The command runs again with a higher token after its lease was taken away, and
-// after it has exited 0; with another code that is the end. Who observes sees each
-// leader, its value, and the vacancies.
+// Elect runs the command again, with a higher token, after the lease was revoked and after the
+// command has exited with 0. Any other exit code ends the campaign. An observer sees the leader
+// with its value, and sees when there is no leader.
 func TestElect_CampaignsAgain(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
-	watcher := launch(t, s.address, "elect", "--observe", "jobs/a")
-	if line := watcher.line(t); !strings.HasSuffix(line, "nobody") {
-		t.Errorf("at first the watcher sees %q", line)
+	s := startSingleNode(t)
+	observer := launch(t, s.address, "elect", "--observe", "jobs/a")
+	if line := observer.line(t); !strings.HasSuffix(line, "nobody") {
+		t.Errorf("before the first election the observer printed %q, want nobody", line)
 	}
 	dir := t.TempDir()
-	// The first term lasts until it is lost, the second one exits 0, the third 9.
+	// The first run of the command lasts until the lease is lost. The second run exits with 0, and
+	// the third with 9.
 	const script = `echo $LEASEHOLD_TOKEN; touch $0/$LEASEHOLD_TOKEN; case $(ls $0 | wc -l) in 1) exec sleep 100;; 2) exit 0;; *) exit 9;; esac`
 	p := launch(t, s.address, "elect", "--ttl", "5s", "--value", "here:1", "--holder", "h1", "jobs/a", "--", "sh", "-c", script, dir)
 	first, _ := strconv.ParseUint(p.line(t), 10, 64)
-	if line, want := watcher.line(t), "h1  token "+strconv.FormatUint(first, 10)+"  here:1"; !strings.HasSuffix(line, want) {
-		t.Errorf("the watcher sees %q, want %q", line, want)
+	if line, want := observer.line(t), "h1  token "+strconv.FormatUint(first, 10)+"  here:1"; !strings.HasSuffix(line, want) {
+		t.Errorf("the observer printed %q, want %q", line, want)
 	}
 	if _, err := s.api(t).Revoke(t.Context(), wire.RevokeRequest{Name: "jobs/a", Token: first, Reason: "test"}); err != nil {
 		t.Fatal(err)
 	}
-	if line := watcher.line(t); !strings.HasSuffix(line, "nobody") {
-		t.Errorf("then the watcher sees %q", line)
+	if line := observer.line(t); !strings.HasSuffix(line, "nobody") {
+		t.Errorf("after the revoke the observer printed %q, want nobody", line)
 	}
 	second, _ := strconv.ParseUint(p.line(t), 10, 64)
 	third, _ := strconv.ParseUint(p.line(t), 10, 64)
 	if first == 0 || second <= first || third <= second {
-		t.Errorf("tokens %d, %d, %d", first, second, third)
+		t.Errorf("the command ran with the tokens %d, %d, %d, want increasing tokens", first, second, third)
 	}
 	if code := p.code(t); code != 9 {
-		t.Errorf("exit code %d", code)
+		t.Errorf("exit code %d, want 9", code)
 	}
 	p.allGone(t, soon())
 	s.wasReleased(t, "jobs/a")
-	watcher.signal(t, syscall.SIGTERM)
-	if code := watcher.code(t); code != 143 || watcher.stderr.String() != "" {
-		t.Errorf("the watcher exits %d, and says %q", code, watcher.stderr.String())
+	observer.signal(t, syscall.SIGTERM)
+	if code := observer.code(t); code != 143 || observer.stderr.String() != "" {
+		t.Errorf("after SIGTERM the observer exited with %d and printed %q, want 143 and no message", code, observer.stderr.String())
 	}
 }
 
-// A stop ends the command and then the campaign, with the code of the command; one
-// that comes while another leads leaves the queue.
-func TestElect_Stop(t *testing.T) {
+// On a signal, the leader stops its command and exits with the command's exit code. A candidate
+// that is still waiting leaves the queue.
+func TestElect_SignalEndsTheCampaign(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	leader := launch(t, s.address, "elect", "a", "--", "sh", "-c", "trap 'exit 5' TERM; echo up; while :; do sleep 0.02; done")
 	leader.line(t)
 	other := launch(t, s.address, "elect", "a", "--", "echo", "up")
-	s.until(t, "the other waits", func() bool { return s.lease(t, "a").Waiters == 1 })
+	s.until(t, "the second candidate waits", func() bool { return s.lease(t, "a").Waiters == 1 })
 	other.signal(t, syscall.SIGINT)
 	if code := other.code(t); code != 130 {
-		t.Errorf("the other exits %d", code)
+		t.Errorf("after SIGINT the waiting candidate exited with %d, want 130", code)
 	}
 	leader.signal(t, syscall.SIGTERM)
 	if code := leader.code(t); code != 5 {
-		t.Errorf("the leader exits %d", code)
+		t.Errorf("after SIGTERM the leader exited with %d, want its command's code 5", code)
 	}
 	leader.allGone(t, soon())
 	s.wasReleased(t, "a")
 }
 
-// What it can never have, or not in time, it does not campaign for.
-func TestElect_Codes(t *testing.T) {
+// Elect exits instead of campaigning again if its wait expires, its arguments are invalid, or its
+// command does not exist.
+func TestElect_ExitCodesOfFailures(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	s.acquire(t, "taken")
 	for args, code := range map[string]int{
 		"--wait 50ms taken -- true": 75, "--ttl 1ms a -- true": 2, "a -- nosuch": 127, "--observe a -- true": 2, "--observe": 2,
@@ -92,8 +94,8 @@ func TestElect_Codes(t *testing.T) {
 	}
 }
 
-// asUnkillable in the environment makes the test binary, if it belongs to root and has the
-// setuid bit, a process of root that waits.
+// asUnkillable names an environment variable that makes the test binary switch to the user root and
+// block forever. The binary must belong to root and have the setuid bit.
 const asUnkillable = "LEASEHOLD_TEST_UNKILLABLE"
 
 func beUnkillable() {
@@ -104,9 +106,10 @@ func beUnkillable() {
 	select {}
 }
 
-// A command that leaves what cannot be killed is not run again beside it. Its exit code is
-// kept, and so is the lease until its TTL is over.
-func TestElect_Leftovers(t *testing.T) {
+// The command leaves behind a process that elect cannot kill. Elect must not start the command
+// again while that process runs. It exits with the command's exit code and does not release the
+// lease.
+func TestElect_UnkillableProcessEndsTheCampaign(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
@@ -114,7 +117,7 @@ func TestElect_Leftovers(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("NOT TESTED: only root can make a process that others cannot kill")
 	}
-	s := alone(t)
+	s := startSingleNode(t)
 	dir := t.TempDir()
 	program, err := os.ReadFile(os.Args[0])
 	if err != nil {
@@ -134,10 +137,10 @@ func TestElect_Leftovers(t *testing.T) {
 	}
 	defer func() { _ = syscall.Kill(leftover, syscall.SIGKILL) }()
 	if code := p.code(t); code != 3 || !strings.Contains(p.stderr.String(), "could not be killed") {
-		t.Errorf("exit code %d, stderr %q", code, p.stderr.String())
+		t.Errorf("got exit code %d and stderr %q, want 3 and a report of the surviving process", code, p.stderr.String())
 	}
 	if strings.Count(p.stderr.String(), "leading") != 1 || s.lease(t, "a").State != "held" {
-		t.Errorf("the lease is %+v, stderr %q", s.lease(t, "a"), p.stderr.String())
+		t.Errorf("the lease is %+v and stderr is %q, want a held lease and only one term as leader", s.lease(t, "a"), p.stderr.String())
 	}
 }
 
@@ -145,12 +148,12 @@ func TestElect_ObserveFailsWhenItsKeyIsRefused(t *testing.T) {
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
 	addKey(t, keys, "reader", "read")
-	s := begin(t, filepath.Join(t.TempDir(), "data"), dead(t), "--keys", keys)
+	s := startAsync(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), "--keys", keys)
 	s.until(t, "it serves", func() bool { return strings.Contains(s.stderr.String(), "serving") })
 	r := run(t, s.address, "elect", "--observe", "x")
 	r.expect(t, exitUnavailable, "", "unauthenticated")
 	if strings.Contains(r.stderr, "; retrying") {
-		t.Errorf("it announces a retry: %s", r.stderr)
+		t.Errorf("elect announced a retry after its key was refused: %s", r.stderr)
 	}
 }
 
@@ -158,7 +161,7 @@ func TestElect_ObserveFailsWhenItsKeyIsRefused(t *testing.T) {
 func TestElect_ClosesThePipesOfEachTerm(t *testing.T) {
 	t.Parallel()
 	const terms = 5
-	p := launchCommand(t, asLeasehold(alone(t).address, "GOGC=off"), os.Args[0], "elect", "x", "--", "sh", "-c",
+	p := launchCommand(t, asLeasehold(startSingleNode(t).address, "GOGC=off"), os.Args[0], "elect", "x", "--", "sh", "-c",
 		`echo >>"$0"; if [ $(wc -l <"$0") = $1 ]; then echo up; sleep 100; fi`, filepath.Join(t.TempDir(), "terms"), fmt.Sprint(terms))
 	p.line(t)
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.cmd.Process.Pid))
@@ -168,15 +171,16 @@ func TestElect_ClosesThePipesOfEachTerm(t *testing.T) {
 			pipes++
 		}
 	}
-	// Stdout and stderr, three to the helpers, and whatever the test itself has inherited.
+	// Five pipes are expected: stdout, stderr and three to the helper processes. The test may have
+	// inherited a few more, but a leak would add at least one pipe per term.
 	if pipes < 5 || pipes >= 5+terms-1 {
-		t.Errorf("%d pipes are open in term %d", pipes, terms)
+		t.Errorf("%d pipes are open in term %d, want about 5", pipes, terms)
 	}
 }
 
 func TestElect_StandbySurvivesAReload(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	held := s.acquire(t, "x")
 	p := launchCommand(t, asLeasehold(s.address), "setsid", "--fork", "--wait", os.Args[0], "elect", "x", "--", "sh", "-c", "echo leads; exit 3")
 	s.until(t, "elect waits", func() bool {
@@ -194,6 +198,6 @@ func TestElect_StandbySurvivesAReload(t *testing.T) {
 	}
 	revoke(t, s.address, "x", number(held.Token))
 	if line, code := p.line(t), p.code(t); line != "leads" || code != 3 {
-		t.Errorf("after HUP the standby printed %q and ended with %d", line, code)
+		t.Errorf("after HUP the standby printed %q and exited with %d, want leads and 3", line, code)
 	}
 }

@@ -24,7 +24,7 @@ const hostile = "x\x1b[2J\u009b2J\x7f\u202e\r\nforged"
 func expectEscaped(t *testing.T, what, output string) {
 	t.Helper()
 	if !strings.Contains(output, "forged") || strings.Contains(output, "\nforged") || strings.ContainsAny(output, "\x1b\u009b\x7f\u202e\r") {
-		t.Errorf("%s printed %q", what, output)
+		t.Errorf("%s printed %q, want the hostile text with its control characters escaped", what, output)
 	}
 }
 
@@ -37,7 +37,7 @@ func withHostile(text []byte) []byte {
 // A real node refuses such names, so a proxy puts them into its responses.
 func TestOutput_EscapesTextFromTheServer(t *testing.T) {
 	t.Parallel()
-	s := start(t, filepath.Join(t.TempDir(), "data"), dead(t))
+	s := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t))
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.address})
 	proxy.ModifyResponse = func(r *http.Response) error {
 		defer r.Body.Close()
@@ -47,10 +47,10 @@ func TestOutput_EscapesTextFromTheServer(t *testing.T) {
 		r.Header.Del("Content-Length")
 		return err
 	}
-	server := handle(t, proxy.ServeHTTP)
+	server := fakeServer(t, proxy.ServeHTTP)
 	var grant struct{ Token uint64 }
 	if r := run(t, s.address, "acquire", "--json", "--ttl", "1h", "--holder", "MARK", "--value", "MARK", "MARK"); json.Unmarshal([]byte(r.stdout), &grant) != nil {
-		t.Fatalf("%+v", r)
+		t.Fatalf("acquire returned %+v, want a grant in JSON", r)
 	}
 	run(t, s.address, "register", "put", "r", "MARK").expect(t, exitDone, "", "")
 	held := " --holder MARK --token " + number(grant.Token) + " MARK"
@@ -72,12 +72,12 @@ func TestOutput_EscapesTextFromTheServer(t *testing.T) {
 
 func TestOutput_DataKeepsItsValues(t *testing.T) {
 	t.Parallel()
-	s := start(t, filepath.Join(t.TempDir(), "data"), dead(t))
+	s := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t))
 	r := run(t, s.address, "acquire", "--json", "--value", hostile, "a")
 	expectEscaped(t, "acquire", r.stdout)
 	var grant struct{ Value string }
 	if err := json.Unmarshal([]byte(r.stdout), &grant); err != nil || grant.Value != hostile {
-		t.Errorf("the value is %q; error %v", grant.Value, err)
+		t.Errorf("the decoded value is %q (error %v), want %q", grant.Value, err, hostile)
 	}
 	backup := run(t, s.address, "snapshot", "save", "-").stdout
 	if _, err := cluster.ReadBackup(strings.NewReader(backup)); err != nil || !strings.Contains(backup, "\u202e") {
@@ -87,7 +87,7 @@ func TestOutput_DataKeepsItsValues(t *testing.T) {
 
 func TestOutput_EscapesTextFromFiles(t *testing.T) {
 	t.Parallel()
-	s := start(t, filepath.Join(t.TempDir(), "data"), dead(t))
+	s := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t))
 	dir := t.TempDir()
 	record, svg, mermaid := filepath.Join(dir, "record"), filepath.Join(dir, "svg"), filepath.Join(dir, "mermaid")
 	lines := run(t, s.address, "hold", "--json", "--holder", "MARK", "--for", "1ms", "a").stdout

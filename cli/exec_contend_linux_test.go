@@ -22,28 +22,27 @@ import (
 	"leasehold/supervise/proctree"
 )
 
-var contentions = flag.Int("contentions", 6, "how many rounds of two contenders TestExec_Contenders plays")
+var contentions = flag.Int("contentions", 6, "how many rounds of two contenders TestExec_ContendersNeverOverlap plays")
 
-// asWorker in the environment makes the test binary a command to run under a lease:
-// it writes what it does into files of the folder named there.
+// asWorker names an environment variable that makes the test binary act as a command that runs
+// under a lease. The command records its activity in the directory that the variable names.
 const asWorker = "LEASEHOLD_TEST_WORKER"
 
 // tick is a moment at which a process under a lease was alive.
 type tick struct {
 	Token uint64
-	At    time.Duration // MachineTime
+	At    time.Duration // from supervise.MachineTime, which all processes share
 }
 
-// write is a write to a register under a lease, and when it was made.
+// write records one attempt to write a register under a lease, with its start and end times.
 type write struct {
 	Token       uint64
 	From, Until time.Duration
 	Accepted    bool
 }
 
-// work notes each millisecond that this process lives, and writes to a register with
-// its token again and again. The first of it starts a second one in a session of its
-// own, which only notes that it lives.
+// work records a tick every millisecond. The first process also writes to a register with its token
+// repeatedly, and starts a second process in a new session. The second process only records ticks.
 func work(dir string, first bool) {
 	token, _ := strconv.ParseUint(os.Getenv("LEASEHOLD_TOKEN"), 10, 64)
 	file, err := os.Create(filepath.Join(dir, fmt.Sprintf("%d.%d", token, os.Getpid())))
@@ -56,7 +55,7 @@ func work(dir string, first bool) {
 		if second.Start() != nil {
 			os.Exit(3)
 		}
-		go writeAgainAndAgain(dir, token)
+		go writeRepeatedly(dir, token)
 	}
 	note := json.NewEncoder(file)
 	for range time.Tick(time.Millisecond) {
@@ -64,7 +63,7 @@ func work(dir string, first bool) {
 	}
 }
 
-func writeAgainAndAgain(dir string, token uint64) {
+func writeRepeatedly(dir string, token uint64) {
 	file, err := os.Create(filepath.Join(dir, fmt.Sprintf("writes.%d.%d", token, os.Getpid())))
 	if err != nil {
 		os.Exit(3)
@@ -85,17 +84,17 @@ func writeAgainAndAgain(dir string, token uint64) {
 // contenders are two exec commands that compete for one lease of a cluster of three.
 type contenders struct {
 	*trio
-	dir     string
-	pair    [2]*process
-	stopped map[uint64]bool  // tokens whose command was stopped, with all that guards it
-	fates   map[*process]int // the code that an exec must end with if its lease is not lost before
-	codes   map[int]int      // how often exec ended with each code
+	dir       string
+	pair      [2]*process
+	stopped   map[uint64]bool  // tokens whose command was paused together with exec and the guard
+	wantCodes map[*process]int // the exit code expected of a signalled exec, unless it loses its lease first
+	codes     map[int]int      // how often exec ended with each code
 }
 
 const contenderTTL = 2 * time.Second
 
 func startContenders(t *testing.T) *contenders {
-	c := &contenders{trio: newTrio(t), dir: t.TempDir(), stopped: make(map[uint64]bool), fates: make(map[*process]int), codes: make(map[int]int)}
+	c := &contenders{trio: newTrio(t), dir: t.TempDir(), stopped: make(map[uint64]bool), wantCodes: make(map[*process]int), codes: make(map[int]int)}
 	c.start()
 	if err := os.Mkdir(filepath.Join(c.dir, "work"), 0o700); err != nil {
 		t.Fatal(err)
@@ -103,13 +102,14 @@ func startContenders(t *testing.T) *contenders {
 	return c
 }
 
-// contend sees to it that both contenders run. One that has ended must have had a reason.
+// contend starts each contender that is not running. If a contender has exited, contend first
+// checks its exit code.
 func (c *contenders) contend(t *testing.T) {
 	for i, p := range c.pair {
 		if p != nil {
 			select {
 			case <-p.ended:
-				c.judgeCode(t, p)
+				c.checkCode(t, p)
 			default:
 				continue
 			}
@@ -119,25 +119,26 @@ func (c *contenders) contend(t *testing.T) {
 	}
 }
 
-func (c *contenders) judgeCode(t *testing.T, p *process) {
+func (c *contenders) checkCode(t *testing.T, p *process) {
 	t.Helper()
 	code := p.code(t)
 	c.codes[code]++
-	if fate, doomed := c.fates[p]; code != exitLost && !(doomed && code == fate) {
-		t.Errorf("exec ended with %d, to be %d if it was made to (%v): %s", code, fate, doomed, p.stderr.String())
+	if want, signalled := c.wantCodes[p]; code != exitLost && !(signalled && code == want) {
+		t.Errorf("exec exited with %d, want %d, or %d if the test signalled it (%v): %s", code, exitLost, want, signalled, p.stderr.String())
 	}
 }
 
-// end sends a signal that must end a contender, which then exits with code.
+// end sends a signal to pid and waits until the contender p has exited. It records code as the
+// expected exit code.
 func (c *contenders) end(t *testing.T, p *process, pid int, sig syscall.Signal, code int) {
 	t.Helper()
-	c.fates[p] = code
+	c.wantCodes[p] = code
 	signalAll(sig, pid)
 	p.code(t)
 }
 
-// holder waits for a contender whose command runs, and gives it with its guard, its
-// command and its token.
+// holder waits until one contender runs its command. It returns that contender, the process IDs of
+// its guard and its command, and its token.
 func (c *contenders) holder(t *testing.T) (p *process, guard, command int, token uint64) {
 	t.Helper()
 	for deadline := time.After(testTimeout); ; {
@@ -150,14 +151,15 @@ func (c *contenders) holder(t *testing.T) (p *process, guard, command int, token
 		}
 		select {
 		case <-deadline:
-			t.Fatalf("nobody runs the command\n%s\n%s\n%s", run(t, c.all, "get", "--json", "job").stdout, c.pair[0].whereabouts(), c.pair[1].whereabouts())
+			t.Fatalf("timed out waiting for a contender to run the command\n%s\n%s\n%s", run(t, c.all, "get", "--json", "job").stdout, c.pair[0].abortAndDescribe(), c.pair[1].abortAndDescribe())
 		case <-time.After(2 * time.Millisecond):
 			c.contend(t)
 		}
 	}
 }
 
-// tokenOf a command, 0 until it notes that it lives.
+// tokenOf returns the token of a command, or 0 if the command has not yet created its file of
+// ticks.
 func (c *contenders) tokenOf(pid int) uint64 {
 	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	for variable := range strings.SplitSeq(string(environment), "\x00") {
@@ -173,8 +175,8 @@ func (c *contenders) tokenOf(pid int) uint64 {
 	return 0
 }
 
-// disturbances are what happens to the holder or the leader. Whatever is stopped goes
-// on after the pause.
+// disturbances are the faults that the test injects into the holder or the Raft leader. A process
+// that is stopped with SIGSTOP is resumed after the pause.
 var disturbances = map[string]func(t *testing.T, c *contenders, pause time.Duration){
 	"exec killed": func(t *testing.T, c *contenders, _ time.Duration) {
 		p, _, _, _ := c.holder(t)
@@ -194,24 +196,24 @@ var disturbances = map[string]func(t *testing.T, c *contenders, pause time.Durat
 	},
 	"exec stopped": func(t *testing.T, c *contenders, pause time.Duration) {
 		p, _, _, _ := c.holder(t)
-		stopped(pause, p.cmd.Process.Pid)
+		pauseProcesses(pause, p.cmd.Process.Pid)
 	},
 	"guard stopped": func(t *testing.T, c *contenders, pause time.Duration) {
 		_, guard, _, _ := c.holder(t)
-		stopped(pause, guard)
+		pauseProcesses(pause, guard)
 	},
 	"command stopped": func(t *testing.T, c *contenders, pause time.Duration) {
 		_, _, pid, _ := c.holder(t)
-		stopped(pause, pid)
+		pauseProcesses(pause, pid)
 	},
 	"exec and command stopped": func(t *testing.T, c *contenders, pause time.Duration) {
 		p, _, pid, _ := c.holder(t)
-		stopped(pause, p.cmd.Process.Pid, pid)
+		pauseProcesses(pause, p.cmd.Process.Pid, pid)
 	},
-	"all stopped, the command goes on first": func(t *testing.T, c *contenders, pause time.Duration) {
+	"all stopped, the command resumes first": func(t *testing.T, c *contenders, pause time.Duration) {
 		p, guard, pid, token := c.holder(t)
 		c.stopped[token] = true
-		stopped(pause, append([]int{p.cmd.Process.Pid, guard, pid}, proctree.Descendants(pid)...)...)
+		pauseProcesses(pause, append([]int{p.cmd.Process.Pid, guard, pid}, proctree.Descendants(pid)...)...)
 	},
 	"leader killed": func(_ *testing.T, c *contenders, _ time.Duration) {
 		leader := c.leader(nil)
@@ -219,7 +221,7 @@ var disturbances = map[string]func(t *testing.T, c *contenders, pause time.Durat
 		c.must(leader.Start())
 	},
 	"leader stopped": func(_ *testing.T, c *contenders, pause time.Duration) {
-		stopped(pause, c.leader(nil).Process().PID())
+		pauseProcesses(pause, c.leader(nil).Process().PID())
 	},
 }
 
@@ -229,8 +231,9 @@ func signalAll(sig syscall.Signal, pids ...int) {
 	}
 }
 
-// stopped stops processes for a while. The last goes on a little before the others.
-func stopped(pause time.Duration, pids ...int) {
+// pauseProcesses stops the processes for the given time. It then resumes them in reverse order,
+// with a short delay after each.
+func pauseProcesses(pause time.Duration, pids ...int) {
 	signalAll(syscall.SIGSTOP, pids...)
 	elapse(pause)
 	for _, pid := range slices.Backward(pids) {
@@ -239,15 +242,16 @@ func stopped(pause time.Duration, pids ...int) {
 	}
 }
 
-// Two contenders, and at random moments something happens to the one that holds the
-// lease, or to the leader. By the clock that all processes of the machine share, the
-// commands of two grants never live at once, unless a command was stopped together
-// with all that could have ended it. Then its writes are refused.
-func TestExec_Contenders(t *testing.T) {
+// Two exec processes compete for one lease, while the test kills or pauses the holder or the Raft
+// leader at random moments. Measured on the machine's clock, the commands of two grants must never
+// run at the same time. The only exception is a command that was paused together with every process
+// that could have killed it. Even then, fencing must reject its late writes.
+func TestExec_ContendersNeverOverlap(t *testing.T) {
 	t.Parallel()
 	c := startContenders(t)
-	defer c.judge(t) // also what was noted until something else went wrong
-	// Every other round ends a grant for sure, so that a few rounds have some.
+	defer c.checkRecords(t) // check the records even if the test fails earlier
+	// Every second round uses a fault that always ends the grant, so that even a short run has
+	// several grants.
 	kinds := [2][]string{{"exec killed", "guard killed", "command killed", "TERM"}}
 	for _, kind := range slices.Sorted(maps.Keys(disturbances)) {
 		if !slices.Contains(kinds[0], kind) {
@@ -263,62 +267,64 @@ func TestExec_Contenders(t *testing.T) {
 		c.contend(t)
 		c.holder(t)
 		elapse(randomDelay(random, contenderTTL/2))
-		of := kinds[round%2]
-		kind, pause := of[random.IntN(len(of))], contenderTTL/4+randomDelay(random, 2*contenderTTL)
+		choices := kinds[round%2]
+		kind, pause := choices[random.IntN(len(choices))], contenderTTL/4+randomDelay(random, 2*contenderTTL)
 		t.Logf("round %d: %s, %v", round, kind, pause)
 		disturbances[kind](t, c, pause)
 	}
 	c.contend(t)
-	c.holder(t) // whatever happened, it goes on
+	c.holder(t) // a contender must still get the lease after all the faults
 	for _, p := range c.pair {
 		c.end(t, p, p.cmd.Process.Pid, syscall.SIGTERM, 143)
-		c.judgeCode(t, p)
+		c.checkCode(t, p)
 		p.allGone(t, soon())
 	}
-	t.Logf("exec ended with these codes, so often: %v", c.codes)
+	t.Logf("number of exits of exec, by exit code: %v", c.codes)
 }
 
-// judge holds what the commands have noted against the promise.
-func (c *contenders) judge(t *testing.T) {
+// checkRecords checks the recorded ticks for overlapping commands, and then checks the recorded
+// writes.
+func (c *contenders) checkRecords(t *testing.T) {
 	t.Helper()
-	born, died := make(map[uint64]time.Duration), make(map[uint64]time.Duration)
+	firstTick, lastTick := make(map[uint64]time.Duration), make(map[uint64]time.Duration)
 	var tokens []uint64
-	for _, alive := range readNotes[tick](t, filepath.Join(c.dir, "work", "[0-9]*")) {
-		if at, known := born[alive.Token]; !known {
+	for _, alive := range readRecords[tick](t, filepath.Join(c.dir, "work", "[0-9]*")) {
+		if at, known := firstTick[alive.Token]; !known {
 			tokens = append(tokens, alive.Token)
-			born[alive.Token] = alive.At
+			firstTick[alive.Token] = alive.At
 		} else {
-			born[alive.Token] = min(at, alive.At)
+			firstTick[alive.Token] = min(at, alive.At)
 		}
-		died[alive.Token] = max(died[alive.Token], alive.At)
+		lastTick[alive.Token] = max(lastTick[alive.Token], alive.At)
 	}
 	slices.Sort(tokens)
 	if len(tokens) < *contentions/3 {
-		t.Errorf("only %d grants: too few to tell anything", len(tokens))
+		t.Errorf("only %d grants were recorded, too few for a meaningful check", len(tokens))
 	}
 	overlaps, smallest := 0, time.Duration(1<<62)
 	for i, token := range tokens[1:] {
 		before := tokens[i]
-		gap := born[token] - died[before]
+		gap := firstTick[token] - lastTick[before]
 		switch {
 		case gap >= 0:
 			smallest = min(smallest, gap)
 		case c.stopped[before]:
 			overlaps++
 		default:
-			t.Errorf("the command of token %d still lived %v after that of token %d had begun", before, -gap, token)
+			t.Errorf("the command of token %d was still running %v after the command of token %d had started", before, -gap, token)
 		}
 	}
-	accepted, refused := c.judgeWrites(t)
-	t.Logf("%d grants, smallest gap %v, %d overlaps after a stop of all; %d writes accepted, %d not", len(tokens), smallest, overlaps, accepted, refused)
+	accepted, refused := c.checkWrites(t)
+	t.Logf("%d grants, smallest gap %v, %d overlaps after all processes were paused; %d writes accepted, %d not accepted", len(tokens), smallest, overlaps, accepted, refused)
 }
 
-// judgeWrites: no write is accepted that began when one with a higher token had been.
-func (c *contenders) judgeWrites(t *testing.T) (accepted, refused int) {
+// checkWrites checks fencing: a write must not be accepted if it began after a write with a higher
+// token had been accepted.
+func (c *contenders) checkWrites(t *testing.T) (accepted, refused int) {
 	t.Helper()
-	writes := readNotes[write](t, filepath.Join(c.dir, "work", "writes.*"))
+	writes := readRecords[write](t, filepath.Join(c.dir, "work", "writes.*"))
 	slices.SortFunc(writes, func(a, b write) int { return int(a.Until - b.Until) })
-	highest := make([]uint64, len(writes)) // of those accepted until then
+	highest := make([]uint64, len(writes)) // highest[i] is the highest accepted token in writes[:i+1]
 	for i, w := range writes {
 		if i > 0 {
 			highest[i] = highest[i-1]
@@ -340,8 +346,9 @@ func (c *contenders) judgeWrites(t *testing.T) (accepted, refused int) {
 	return accepted, refused
 }
 
-// readNotes reads lines of JSON. The last one may be torn: its writer was killed.
-func readNotes[T any](t *testing.T, pattern string) (all []T) {
+// readRecords reads JSON lines from the files that match the pattern. It ignores an incomplete last
+// line, which a killed writer can leave.
+func readRecords[T any](t *testing.T, pattern string) (all []T) {
 	t.Helper()
 	files, _ := filepath.Glob(pattern)
 	for _, name := range files {

@@ -15,7 +15,7 @@ const afterCommand = `while kill -0 $COMMAND 2>/dev/null; do sleep 0.01; done; `
 
 func TestExec_RemainingProcessesFinish(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	const work = `sh -c '` + afterCommand + `sleep 0.1; echo complete'`
 	for name, script := range map[string]string{
 		"substitution": `echo > >(` + work + `)`,
@@ -26,16 +26,16 @@ func TestExec_RemainingProcessesFinish(t *testing.T) {
 		for _, command := range []string{"exec", "elect"} {
 			p := launch(t, s.address, command, "--grace", "1h", name, "--", "bash", "-c", "export COMMAND=$$\n"+script+"\nexit 3")
 			if code, out := p.code(t), p.allGone(t, soon()); code != 3 || out != "complete\n" || strings.Contains(p.stderr.String(), "SIG") {
-				t.Errorf("%s, %s: exit code %d, stdout %q, stderr %q", command, name, code, out, p.stderr.String())
+				t.Errorf("%s, %s: got exit code %d, stdout %q, stderr %q; want 3, the complete output and no signal", command, name, code, out, p.stderr.String())
 			}
 			s.wasReleased(t, name)
 		}
 	}
 }
 
-func TestExec_EndOfGracePeriod(t *testing.T) {
+func TestExec_SignalsRemainingProcessesAfterGracePeriod(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	for name, tt := range map[string]struct{ script, stdout, stderr string }{
 		"nothing-left": {`:`, "", ""},
 		"ends-on-term": {`(trap 'echo TERM; exit' TERM; touch "$0"; sleep 100 & wait) &`, "TERM\n", "sent SIGTERM to processes"},
@@ -45,7 +45,7 @@ func TestExec_EndOfGracePeriod(t *testing.T) {
 		p := launch(t, s.address, "exec", "--grace", "0", name, "--", "sh", "-c", script, filepath.Join(t.TempDir(), "ready"))
 		code, out, said := p.code(t), p.allGone(t, soon()), p.stderr.String()
 		if code != 0 || out != tt.stdout || !strings.Contains(said, tt.stderr) || strings.Contains(said, "--grace") != (tt.stderr != "") {
-			t.Errorf("%s: exit code %d, stdout %q, stderr %q", name, code, out, said)
+			t.Errorf("%s: got exit code %d, stdout %q, stderr %q; want 0, %q, %q", name, code, out, said, tt.stdout, tt.stderr)
 		}
 		s.wasReleased(t, name)
 	}
@@ -66,17 +66,17 @@ func inGrace(t *testing.T, s *server, command string, ttl time.Duration) (*proce
 
 func TestExec_RenewsDuringGracePeriod(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	const ttl = 5 * time.Second
 	p, daemon := inGrace(t, s, "exec", ttl)
 	p.signal(t, syscall.SIGHUP) // a request to reload does not end the grace period
 	elapse(ttl + time.Second)
 	if l := s.lease(t, "a"); l.State != "held" || !alive(daemon) {
-		t.Fatalf("the lease is %s, and the daemon is in state %q", l.State, stateOf(daemon))
+		t.Fatalf("the lease is %s, and the daemon is in state %q; want a held lease and a running daemon", l.State, stateOf(daemon))
 	}
 	signalAll(syscall.SIGKILL, daemon)
 	if code := p.code(t); code != 0 || p.stderr.String() != "" {
-		t.Errorf("exit code %d, stderr %q", code, p.stderr.String())
+		t.Errorf("got exit code %d and stderr %q, want 0 and no message", code, p.stderr.String())
 	}
 	s.wasReleased(t, "a")
 }
@@ -112,7 +112,7 @@ func TestExec_GracePeriodIsCutShort(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := alone(t)
+			s := startSingleNode(t)
 			ttl := time.Hour
 			if tt.code == exitLost {
 				ttl = 4 * time.Second
@@ -131,7 +131,7 @@ func TestExec_GracePeriodIsCutShort(t *testing.T) {
 			}
 			_ = p.cmd.Process.Signal(syscall.SIGCONT)
 			if code := p.code(t); code != tt.code || !strings.Contains(p.stderr.String(), tt.stderr) {
-				t.Errorf("exit code %d, stderr %q", code, p.stderr.String())
+				t.Errorf("got exit code %d and stderr %q, want %d and %q", code, p.stderr.String(), tt.code, tt.stderr)
 			}
 		})
 	}
@@ -140,25 +140,25 @@ func TestExec_GracePeriodIsCutShort(t *testing.T) {
 // The signal that ends the command does not also end the grace period, so a log writer can finish.
 func TestExec_GracePeriodFollowsASignal(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	const script = `COMMAND=$$ setsid sh -c 'echo up; ` + afterCommand + `sleep 0.5; echo complete' & wait`
 	p := launch(t, s.address, "exec", "--grace", "1h", "a", "--", "sh", "-c", script)
 	p.line(t)
 	p.signal(t, syscall.SIGTERM)
 	if code, out := p.code(t), p.allGone(t, soon()); code != 143 || out != "complete\n" || p.stderr.String() != "" {
-		t.Errorf("exit code %d, stdout %q, stderr %q", code, out, p.stderr.String())
+		t.Errorf("got exit code %d, stdout %q, stderr %q; want 143, the complete output and no message", code, out, p.stderr.String())
 	}
 }
 
 func TestExec_InterruptedGracePeriodIsNotASuccess(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	const script = `COMMAND=$$ sh -c '` + afterCommand + `sleep 1; echo up; exec sleep 100' &`
 	p := launch(t, s.address, "exec", "--grace", "1h", "a", "--", "sh", "-c", script)
 	p.line(t)
 	signalAll(syscall.SIGTERM, -p.cmd.Process.Pid) // this ends the remaining process directly
 	if code := p.code(t); code != 143 {
-		t.Errorf("exit code %d, stderr %q", code, p.stderr.String())
+		t.Errorf("exit code %d, want 143; stderr %q", code, p.stderr.String())
 	}
 	s.wasReleased(t, "a")
 }

@@ -14,13 +14,13 @@ import (
 	"leasehold/supervise"
 )
 
-// The exit code is that of the command, and others are as documented.
-func TestExec_Codes(t *testing.T) {
+// Exec exits with the exit code of its command. Its own failures have the documented exit codes.
+func TestExec_ExitCodes(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	s.acquire(t, "taken")
 	for _, tt := range []struct {
-		args string // after exec; the last field after "sh" is one word
+		args string // split at spaces, so shell scripts use ${IFS} in place of a space
 		code int
 	}{
 		{"a -- true", 0},
@@ -37,7 +37,7 @@ func TestExec_Codes(t *testing.T) {
 		{"--ttl 1ms a -- true", 2},
 		{"--grace -1s a -- true", 2},
 		{"--grace 5 a -- true", 2},
-		{"--server " + dead(t) + " --timeout 100ms a -- true", 125},
+		{"--server " + unusedAddress(t) + " --timeout 100ms a -- true", 125},
 		{"a", 2},
 		{"a true", 2},
 		{"a --", 2},
@@ -55,15 +55,15 @@ func TestExec_Codes(t *testing.T) {
 	s.wasReleased(t, "a")
 }
 
-// What is said of the end is so: nothing has ended that goes on, whatever else there
-// is to say.
-func TestResultError(t *testing.T) {
+// The exit code and the message must match the result. In particular, the message must not claim
+// that the command has ended while some of its processes are still running.
+func TestResultError_DescribesHowTheCommandEnded(t *testing.T) {
 	revoked := fmt.Errorf("%w: revoked", client.ErrLost)
 	for _, tt := range []struct {
-		result     supervise.Result
-		release    error
-		code       int
-		says, hush string
+		result        supervise.Result
+		release       error
+		code          int
+		want, notWant string
 	}{
 		{supervise.Result{Gone: true}, nil, 0, "", "a"},
 		{supervise.Result{Status: supervise.Status{Code: 3}, Gone: true}, nil, 3, "", ""},
@@ -74,21 +74,21 @@ func TestResultError(t *testing.T) {
 		{supervise.Result{Status: supervise.Status{Code: 3}}, nil, 3, "could not be killed and are still running, so the lease was not released", ""},
 	} {
 		err := resultError(tt.result, tt.release)
-		said := ""
+		message := ""
 		if err != nil {
-			said = err.Error()
+			message = err.Error()
 		}
-		if exitCode(err) != tt.code || !strings.Contains(said, tt.says) || (tt.hush != "" && strings.Contains(said, tt.hush)) {
-			t.Errorf("%+v, %v: exit code %d, %q", tt.result, tt.release, exitCode(err), said)
+		if exitCode(err) != tt.code || !strings.Contains(message, tt.want) || (tt.notWant != "" && strings.Contains(message, tt.notWant)) {
+			t.Errorf("resultError(%+v, %v) has exit code %d and message %q, want %d and a message with %q but not %q", tt.result, tt.release, exitCode(err), message, tt.code, tt.want, tt.notWant)
 		}
 	}
 }
 
-// The command finds its grant in its environment, the inner one if it is nested,
-// and gets its own arguments and standard input.
-func TestExec_Environment(t *testing.T) {
+// The command finds its grant in environment variables. Under nested execs, it sees the innermost
+// grant. Arguments that look like flags reach the command unchanged.
+func TestExec_PassesGrantAndArgumentsToTheCommand(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -97,94 +97,94 @@ func TestExec_Environment(t *testing.T) {
 	p := launch(t, s.address, "exec", "--holder", "h1", "outer", "--", "sh", "-c", show+"; exec \"$0\" exec --holder h2 inner -- sh -c '"+show+"'", self)
 	outer, inner := strings.Fields(p.line(t)), strings.Fields(p.line(t))
 	if code := p.code(t); code != 0 || len(outer) != 4 || len(inner) != 4 {
-		t.Fatalf("exit code %d: %q, %q", code, outer, inner)
+		t.Fatalf("got exit code %d and the variables %q and %q, want 0 and four variables each", code, outer, inner)
 	}
 	first, _ := strconv.Atoi(outer[1])
 	second, _ := strconv.Atoi(inner[1])
 	if outer[0] != "outer" || outer[2] != "h1" || inner[0] != "inner" || inner[2] != "h2" || second <= first || first == 0 || inner[3] != outer[3] || inner[3] == "" {
-		t.Errorf("outer %q, inner %q", outer, inner)
+		t.Errorf("the outer command saw %q and the inner command %q, want each its own grant of the same cluster", outer, inner)
 	}
 
 	p = launch(t, s.address, "exec", "a", "--", "echo", "-v", "--json", "--", "-h")
 	if line := p.line(t); line != "-v --json -- -h" {
-		t.Errorf("the command got %q", line)
+		t.Errorf("the command got the arguments %q, want -v --json -- -h", line)
 	}
 }
 
-// Whenever a signal comes, and whichever, nothing is left over and the lease is
-// free. The code tells the signal.
-func TestExec_SignalAtAnyMoment(t *testing.T) {
+// The test sends each stop signal at random moments around the start of the command. Afterwards no
+// process may remain, the lease must be free, and the exit code must be 128 plus the signal number.
+func TestExec_SignalAtAnyMomentLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	rounds := 60
 	if testing.Short() {
 		rounds = 20
 	}
 	random := seededRandom(t)
-	started, usual := 0, 30*time.Millisecond // about what it takes until the command runs
+	started, startupTime := 0, 30*time.Millisecond // estimated time until the command starts
 	for round := range rounds {
 		sig := supervise.StopSignals[round%len(supervise.StopSignals)]
 		p := launch(t, s.address, "exec", "--ttl", "1h", "--grace", "0", "a", "--", "sh", "-c", "echo up; sleep 100 & wait")
-		elapse(randomDelay(random, 2*usual))
+		elapse(randomDelay(random, 2*startupTime))
 		p.signal(t, sig)
 		code := p.code(t)
-		// Before the first packages are initialized, Go's runtime answers a QUIT with a trace.
+		// If SIGQUIT arrives before the packages are initialized, Go's runtime prints a stack
+		// trace.
 		if code != 128+int(sig) && !strings.HasPrefix(p.stderr.String(), "SIGQUIT") {
-			t.Errorf("%v: exit code %d", sig, code)
+			t.Errorf("%v: exit code %d, want %d", sig, code, 128+int(sig))
 		}
 		if p.allGone(t, soon()) == "" {
-			usual += usual / 8 // it depends on the machine, and on what else that does
+			startupTime += startupTime / 8 // adapt the estimate to the speed and load of the machine
 		} else {
 			started++
-			usual -= usual / 8
+			startupTime -= startupTime / 8
 		}
 		if l := s.lease(t, "a"); l.State != "free" || l.Waiters != 0 {
-			t.Fatalf("%v: the lease is %+v", sig, l)
+			t.Fatalf("%v: the lease is %+v, want it free and without waiters", sig, l)
 		}
 		if t.Failed() {
 			return
 		}
 	}
 	if !testing.Short() && (started < rounds/6 || started > rounds*5/6) {
-		t.Errorf("%d of %d signals came after the start of the command: too few before it, or after", started, rounds)
+		t.Errorf("%d of %d signals arrived after the command had started, want a fair share both before and after", started, rounds)
 	}
 }
 
-// A stop ends the waiting, and the place in the queue is given up.
-func TestExec_SignalWhileWaiting(t *testing.T) {
+func TestExec_SignalWhileWaitingLeavesTheQueue(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	s.acquire(t, "a")
 	p := launch(t, s.address, "exec", "--wait", "1m", "a", "--", "echo", "started")
 	s.until(t, "it waits", func() bool { return s.lease(t, "a").Waiters == 1 })
 	p.signal(t, syscall.SIGTERM)
 	if code := p.code(t); code != 143 {
-		t.Errorf("exit code %d", code)
+		t.Errorf("exit code %d, want 143", code)
 	}
 	if rest := p.allGone(t, soon()); rest != "" {
 		t.Errorf("the command was started: %q", rest)
 	}
 	if l := s.lease(t, "a"); l.Waiters != 0 || l.Holder != "w1" {
-		t.Errorf("the lease is %+v", l)
+		t.Errorf("the lease is %+v, want it held by w1 and without waiters", l)
 	}
 }
 
-// A command that takes its time after a TERM keeps its lease until it is done. A
-// second TERM kills it.
-func TestExec_StopTakesItsTime(t *testing.T) {
+// Exec keeps renewing the lease while the command handles SIGTERM, even for longer than the TTL. A
+// second stop signal kills the command.
+func TestExec_KeepsTheLeaseWhileTheCommandShutsDown(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	const slow = "trap 'sleep 5; exit 4' TERM; echo up; while :; do sleep 0.02; done"
 	p := launch(t, s.address, "exec", "--ttl", "4s", "a", "--", "sh", "-c", slow)
 	p.line(t)
 	token := s.lease(t, "a").Token
 	p.signal(t, syscall.SIGTERM)
 	if code := p.code(t); code != 4 {
-		t.Errorf("exit code %d", code)
+		t.Errorf("exit code %d, want 4", code)
 	}
 	p.allGone(t, soon())
 	if s.wasReleased(t, "a"); s.lease(t, "a").Last.Token != token {
-		t.Error("it was another grant")
+		t.Errorf("the released grant is not the original grant with token %d", token)
 	}
 
 	p = launch(t, s.address, "exec", "a", "--", "sh", "-c", "trap '' TERM INT; echo up; while :; do sleep 0.02; done")
@@ -192,56 +192,57 @@ func TestExec_StopTakesItsTime(t *testing.T) {
 	p.signal(t, syscall.SIGTERM)
 	p.signal(t, syscall.SIGINT)
 	if code := p.code(t); code != 137 {
-		t.Errorf("exit code %d", code)
+		t.Errorf("exit code %d, want 137", code)
 	}
 	p.allGone(t, soon())
 	s.wasReleased(t, "a")
 }
 
-// An interrupt that was ignored when exec began stays so, as for a job that a script has
-// started with &.
-func TestExec_InterruptIgnored(t *testing.T) {
+// If SIGINT is ignored when exec starts, as in a job that a script starts with &, exec ignores it
+// too.
+func TestExec_IgnoredInterruptStaysIgnored(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	const script = `trap '' INT; exec "$0" exec a -- sh -c 'trap "exit 3" USR1; echo up; while :; do sleep 0.02; done'`
 	p := launchCommand(t, asLeasehold(s.address), "sh", "-c", script, os.Args[0])
 	p.line(t)
 	p.signal(t, syscall.SIGINT)
-	time.AfterFunc(100*time.Millisecond, func() { _ = p.cmd.Process.Signal(syscall.SIGUSR1) }) // signals may overtake each other
+	time.AfterFunc(100*time.Millisecond, func() { _ = p.cmd.Process.Signal(syscall.SIGUSR1) }) // the delay keeps SIGUSR1 from overtaking SIGINT
 	if code := p.code(t); code != 3 {
-		t.Errorf("exit code %d; stderr %q", code, p.stderr.String())
+		t.Errorf("exit code %d, want 3; stderr %q", code, p.stderr.String())
 	}
 }
 
-// timeout(1) sends its signal twice. That is one wish to end, not impatience.
-func TestExec_SameSignalTwice(t *testing.T) {
+// timeout(1) sends its signal twice. Exec and hold must treat both signals as one request to stop,
+// and not as a demand to stop immediately.
+func TestExec_QuicklyRepeatedSignalCountsOnce(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	p := launch(t, s.address, "exec", "a", "--", "sh", "-c", "trap 'sleep 0.5; exit 4' TERM; echo up; while :; do sleep 0.02; done")
 	p.line(t)
 	p.signal(t, syscall.SIGTERM)
 	s.until(t, "the first signal is delivered", p.signalsDelivered)
 	p.signal(t, syscall.SIGTERM)
 	if code := p.code(t); code != 4 {
-		t.Errorf("exit code %d", code)
+		t.Errorf("exit code %d, want 4", code)
 	}
 	s.wasReleased(t, "a")
 
 	p = launch(t, s.address, "hold", "--count", "n", "--work", "500ms", "a")
 	p.line(t)
-	p.line(t) // it works now, and will not end before it has written
+	p.line(t) // hold is now working, and writes the register before it exits
 	p.signal(t, syscall.SIGINT)
 	s.until(t, "the first signal is delivered", p.signalsDelivered)
 	p.signal(t, syscall.SIGINT)
 	if code := p.code(t); code != 128+int(syscall.SIGINT) {
-		t.Errorf("exit code %d", code)
+		t.Errorf("exit code %d, want %d", code, 128+int(syscall.SIGINT))
 	}
 	s.wasReleased(t, "a")
 }
 
 func TestExec_RunsAScriptWithoutShebang(t *testing.T) {
 	t.Parallel()
-	s, file := alone(t), filepath.Join(t.TempDir(), "job")
+	s, file := startSingleNode(t), filepath.Join(t.TempDir(), "job")
 	for text, want := range map[string]int{`exit "$1"`: 7, "\x7fELF\x00\nexit 7": 126} {
 		if err := os.WriteFile(file, []byte(text), 0o700); err != nil {
 			t.Fatal(err)
@@ -256,8 +257,8 @@ func TestExec_RunsAScriptWithoutShebang(t *testing.T) {
 
 func TestExec_DoesNotEscapeTheCommandsOutput(t *testing.T) {
 	t.Parallel()
-	p := launch(t, alone(t).address, "exec", "a", "--", "sh", "-c", `printf %s "$0"; printf %s "$0" >&2`, hostile)
+	p := launch(t, startSingleNode(t).address, "exec", "a", "--", "sh", "-c", `printf %s "$0"; printf %s "$0" >&2`, hostile)
 	if code, out := p.code(t), p.allGone(t, soon()); code != 0 || out != hostile || p.stderr.String() != hostile {
-		t.Errorf("exit code %d, stdout %q, stderr %q", code, out, p.stderr.String())
+		t.Errorf("got exit code %d, stdout %q, stderr %q; want 0 and the unescaped text on both", code, out, p.stderr.String())
 	}
 }

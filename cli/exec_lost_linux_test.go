@@ -11,63 +11,63 @@ import (
 	"leasehold/supervise/proctree"
 )
 
-// commands that do not want to end.
+// stubborn contains shell scripts that a single SIGTERM to the shell does not end completely.
 var stubborn = map[string]string{
 	"waits for a child": "sleep 100 & echo up; wait",
 	"ignores TERM":      "trap '' TERM; sleep 100 & echo up; while :; do sleep 0.02; done",
 	"stopped":           "echo up; kill -STOP $$; sleep 100",
 }
 
-// When nothing can be renewed the whole group is dead before the server could
-// grant the lease again.
-func TestExec_Lost_Silence(t *testing.T) {
+// If exec cannot renew the lease, all processes of the job must have exited before the server could
+// grant the lease to another client.
+func TestExec_ServerDown_KillsTheJobWithinTheTTL(t *testing.T) {
 	t.Parallel()
 	for name, script := range stubborn {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := alone(t)
+			s := startSingleNode(t)
 			const ttl = 3 * time.Second
 			p := launch(t, s.address, "exec", "--ttl", ttl.String(), "a", "--", "sh", "-c", script)
 			p.line(t)
 			s.stop(t)
-			p.groupEnds(t, time.Now().Add(ttl)) // no renewal came after this
+			p.expectJobEnds(t, time.Now().Add(ttl)) // the server has stopped, so the last renewal was before now
 			if code := p.code(t); code != exitLost {
-				t.Errorf("exit code %d", code)
+				t.Errorf("exit code %d, want %d", code, exitLost)
 			}
 		})
 	}
 }
 
-// A lease that was revoked is somebody else's at once; the group is dead within the
-// TTL.
-func TestExec_Lost_Revoked(t *testing.T) {
+// Another client can acquire a revoked lease immediately. Exec notices the revoke at its next
+// renewal, so the job ends within one TTL.
+func TestExec_Revoked_KillsTheJobWithinTheTTL(t *testing.T) {
 	t.Parallel()
 	for name, script := range stubborn {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := alone(t)
+			s := startSingleNode(t)
 			const ttl = 3 * time.Second
 			p := launch(t, s.address, "exec", "--ttl", ttl.String(), "a", "--", "sh", "-c", script)
 			p.line(t)
 			if _, err := s.api(t).Revoke(t.Context(), wire.RevokeRequest{Name: "a", Token: s.lease(t, "a").Token, Reason: "test"}); err != nil {
 				t.Fatal(err)
 			}
-			p.groupEnds(t, time.Now().Add(ttl))
+			p.expectJobEnds(t, time.Now().Add(ttl))
 			if code := p.code(t); code != exitLost || !strings.Contains(p.stderr.String(), "revoked") {
-				t.Errorf("exit code %d, stderr %q", code, p.stderr.String())
+				t.Errorf("got exit code %d and stderr %q, want %d and a report of the revoke", code, p.stderr.String(), exitLost)
 			}
 		})
 	}
 }
 
-// When exec itself is killed its whole group dies, and when it is stopped the group
-// dies in time.
-func TestExec_KilledOrStopped(t *testing.T) {
+// If exec itself is killed, the job ends without waiting for the TTL. If exec is paused, the job
+// ends before the lease can expire.
+func TestExec_KilledOrPaused_JobEnds(t *testing.T) {
 	t.Parallel()
 	for name, script := range stubborn {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := alone(t)
+			s := startSingleNode(t)
 			const ttl = 3 * time.Second
 			p := launch(t, s.address, "exec", "--ttl", "1h", "a", "--", "sh", "-c", script)
 			p.line(t)
@@ -77,40 +77,40 @@ func TestExec_KilledOrStopped(t *testing.T) {
 			p = launch(t, s.address, "exec", "--ttl", ttl.String(), "b", "--", "sh", "-c", script)
 			p.line(t)
 			p.signal(t, syscall.SIGSTOP)
-			p.groupEnds(t, time.Now().Add(ttl))
+			p.expectJobEnds(t, time.Now().Add(ttl))
 			p.signal(t, syscall.SIGCONT)
 			if code := p.code(t); code != exitLost {
-				t.Errorf("exit code %d", code)
+				t.Errorf("exit code %d, want %d", code, exitLost)
 			}
 			p.allGone(t, soon())
 		})
 	}
 }
 
-// Who waits for long learns that there is nobody to wait for.
-func TestExec_NobodyAnswers(t *testing.T) {
+// During a long wait, exec and elect report that no server responds.
+func TestExec_NoServer_ReportsThatItIsStillTrying(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{"exec --wait 1m", "elect"} {
-		p := launch(t, dead(t), strings.Fields(args+" --timeout 100ms a -- true")...)
+		p := launch(t, unusedAddress(t), strings.Fields(args+" --timeout 100ms a -- true")...)
 		for late := time.After(testTimeout); !strings.Contains(p.stderr.String(), "still trying"); {
 			select {
 			case <-late:
-				t.Fatalf("%s says %q", args, p.stderr.String())
+				t.Fatalf("%s printed %q, want a message that it is still trying", args, p.stderr.String())
 			case <-time.After(10 * time.Millisecond):
 			}
 		}
 		p.signal(t, syscall.SIGTERM)
 		if code := p.code(t); code != 128+15 {
-			t.Errorf("%s: exit code %d", args, code)
+			t.Errorf("%s: exit code %d, want %d", args, code, 128+15)
 		}
 	}
 }
 
-// The command may have run as soon as the guard has begun to start it, whether or not the
-// guard could still say so.
-func TestExec_GuardKilledAtOnce(t *testing.T) {
+// The command kills its parent, the guard, possibly before the guard has reported the start. Exec
+// must assume that the command has run, report the kill and release the lease.
+func TestExec_GuardKilledRightAfterTheStart(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	rounds := 20
 	if testing.Short() {
 		rounds = 6
@@ -118,23 +118,23 @@ func TestExec_GuardKilledAtOnce(t *testing.T) {
 	for range rounds {
 		p := launch(t, s.address, "exec", "a", "--", "sh", "-c", "kill -KILL $PPID; sleep 5")
 		if code := p.code(t); code != 128+9 {
-			t.Fatalf("exit code %d, %s", code, p.stderr.String())
+			t.Fatalf("exit code %d, want %d; stderr %q", code, 128+9, p.stderr.String())
 		}
 	}
 	s.wasReleased(t, "a")
 }
 
-// What is stopped does not see that it is to end. So it is continued: the command, and
-// those through which the signal goes.
-func TestExec_TERM_Stopped(t *testing.T) {
+// A paused process cannot handle SIGTERM. Exec must therefore resume the command, and also the
+// monitor and the guard, which forward the signal.
+func TestExec_TERM_ResumesPausedProcesses(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	for _, who := range []string{"command", "guard", "monitor", "all"} {
 		p := launch(t, s.address, "exec", "--ttl", "1h", "a", "--", "sh", "-c", "echo up; sleep 100")
 		p.line(t)
 		pids := proctree.Descendants(p.cmd.Process.Pid)
 		if len(pids) < 3 {
-			t.Fatalf("monitor, guard and command: %v", pids)
+			t.Fatalf("exec has the descendants %v, want a monitor, a guard and a command", pids)
 		}
 		switch who {
 		case "monitor":
@@ -147,25 +147,25 @@ func TestExec_TERM_Stopped(t *testing.T) {
 		signalAll(syscall.SIGSTOP, pids...)
 		p.signal(t, syscall.SIGTERM)
 		if code := p.code(t); code != 128+15 {
-			t.Errorf("%s stopped: exit code %d, %s", who, code, p.stderr.String())
+			t.Errorf("%s stopped: exit code %d, want %d; stderr %q", who, code, 128+15, p.stderr.String())
 		}
 	}
 	s.wasReleased(t, "a")
 }
 
-// A guard that is stopped as soon as it is there is continued, also while the monitor still
-// waits for it to begin its program.
-func TestExec_GuardStoppedAtOnce(t *testing.T) {
+// The test pauses the guard as soon as its process exists. The guard must be resumed, even if the
+// monitor is still waiting for the new process to execute the guard's program.
+func TestExec_GuardPausedDuringItsStartIsResumed(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	stoppedInTime := 0
 	for range 8 {
 		p := launch(t, s.address, "exec", "a", "--", "sh", "-c", "exit 7")
-		if guard := firstChild(firstChild(p.cmd.Process.Pid)); guard != 0 && stopAndSee(guard) {
+		if guard := firstChild(firstChild(p.cmd.Process.Pid)); guard != 0 && tryPause(guard) {
 			stoppedInTime++
 		}
 		if code := p.code(t); code != 7 {
-			t.Errorf("exit code %d, %s", code, p.stderr.String())
+			t.Errorf("exit code %d, want 7; stderr %q", code, p.stderr.String())
 		}
 	}
 	if stoppedInTime == 0 {
@@ -173,7 +173,8 @@ func TestExec_GuardStoppedAtOnce(t *testing.T) {
 	}
 }
 
-// firstChild waits for the first child of a process, 0 if the process ends without one.
+// firstChild waits until a process has a child, and returns the child's process ID. It returns 0 if
+// the process exits without a child.
 func firstChild(parent int) int {
 	for late := time.Now().Add(testTimeout); alive(parent) && time.Now().Before(late); {
 		if children := proctree.Children(parent); len(children) > 0 {
@@ -183,8 +184,8 @@ func firstChild(parent int) int {
 	return 0
 }
 
-// stopAndSee stops a process, and reports whether that came before its end.
-func stopAndSee(pid int) bool {
+// tryPause sends SIGSTOP to a process, and reports whether the process stopped before it exited.
+func tryPause(pid int) bool {
 	_ = syscall.Kill(pid, syscall.SIGSTOP)
 	for late := time.Now().Add(testTimeout); alive(pid) && time.Now().Before(late); {
 		if stateOf(pid) == "T" {
@@ -194,34 +195,35 @@ func stopAndSee(pid int) bool {
 	return false
 }
 
-// A guard that was paused alone finds newer deadlines when it goes on. It ends nothing,
-// and tells how the command has ended meanwhile.
-func TestExec_GuardPaused(t *testing.T) {
+// Only the guard is paused, so exec keeps renewing the lease. When the guard resumes, it must read
+// the newer deadlines instead of killing the job. It must also report the exit code of a command
+// that exited during the pause.
+func TestExec_PausedGuardDoesNotKillARenewedJob(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
 	}
-	s := alone(t)
+	s := startSingleNode(t)
 	const ttl = time.Second
 	for script, want := range map[string]int{"echo up; sleep 0.5; exit 7": 7, "echo up; sleep 3; exit 8": 8} {
 		p := launch(t, s.address, "exec", "--ttl", ttl.String(), "a", "--", "sh", "-c", script)
 		p.line(t)
-		stopped(2*ttl, p.guard(t))
+		pauseProcesses(2*ttl, p.guard(t))
 		if code := p.code(t); code != want {
-			t.Errorf("%s: exit code %d, %s", script, code, p.stderr.String())
+			t.Errorf("%s: exit code %d, want %d; stderr %q", script, code, want, p.stderr.String())
 		}
 	}
 }
 
-// groupEnds fails the test unless all that the process has started is dead by then.
-// (Exec itself has the stdout too, and may take longer.)
-func (p *process) groupEnds(t *testing.T, by time.Time) {
+// expectJobEnds fails the test unless all descendants of the process have exited by the deadline.
+// Unlike allGone, it does not wait for exec itself, which may take longer.
+func (p *process) expectJobEnds(t *testing.T, by time.Time) {
 	t.Helper()
 	late := time.After(time.Until(by))
 	for slices.ContainsFunc(proctree.Descendants(p.cmd.Process.Pid), alive) {
 		select {
 		case <-late:
-			t.Fatal("the group has outlived the lease")
+			t.Fatal("a process of the job is still running after the deadline of the lease")
 		case <-time.After(5 * time.Millisecond):
 		}
 	}

@@ -17,15 +17,16 @@ import (
 	"leasehold/supervise/proctree"
 )
 
-// runaways are what leaves the process group of a command. Each writes a line when
-// it has.
+// runaways are shell scripts whose processes leave the process group of the command. Each script
+// prints a line after a process has left the group.
 var runaways = map[string]string{
-	// GNU timeout makes a group of its own, so that it can end it.
+	// GNU timeout creates a new process group, so that it can signal the whole group.
 	"timeout": `timeout 100 sh -c 'echo up; sleep 100; :'`,
 	"session": `setsid -w sh -c 'trap "" TERM; echo up; sleep 100; :'`,
-	// A daemon leaves its session and its parent too.
+	// A daemon starts a new session, and its parent exits.
 	"daemon": `(setsid sh -c 'trap "" TERM HUP; (sleep 100 & echo up; wait; sleep 100) & exit' &)`,
-	// A comet is gone as soon as it has forked; the sleepers become more.
+	// Each "comet" process forks its successor and exits, so its process ID keeps changing.
+	// Meanwhile the script starts more and more sleeping processes.
 	"forks": `setsid sh -c '
 		comet="if [ \$1 -gt 0 ]; then sh -c \"\$0\" \"\$0\" \$((\$1 - 1)) & fi"
 		sh -c "$comet" "$comet" 5000 &
@@ -35,14 +36,14 @@ var runaways = map[string]string{
 		sh -c "$comet" "$comet" 5000 & setsid sh -c "echo up; sleep 100; :" & wait'`,
 }
 
-// runaway is exec with a command that has a runaway.
+// runaway is an exec process whose command runs one of the runaways.
 type runaway struct {
 	*process
 	lease string
-	trace *os.File // a pipe that the command and all that it has started have open
+	trace *os.File // a pipe that the command and all its descendants keep open
 }
 
-// startRunaway runs a command with that kind of runaway, under a lease of that name.
+// startRunaway runs the given kind of runaway under exec. The lease is named after the kind.
 func startRunaway(t *testing.T, s *server, kind string, ttl time.Duration) runaway {
 	t.Helper()
 	pipe := filepath.Join(t.TempDir(), "trace")
@@ -61,7 +62,7 @@ func startRunaway(t *testing.T, s *server, kind string, ttl time.Duration) runaw
 	outside := func(pid int) bool { return groupOf(pid) != r.cmd.Process.Pid }
 	s.until(t, "the guard has left the group", func() bool { return outside(r.guard(t)) })
 	if !slices.ContainsFunc(proctree.Descendants(r.guard(t)), outside) {
-		t.Fatalf("%s: nothing has left the group", kind)
+		t.Fatalf("%s: no process has left the process group of exec", kind)
 	}
 	return r
 }
@@ -71,24 +72,24 @@ func groupOf(pid int) int {
 	return group
 }
 
-// dead fails the test if anything is alive after that moment.
-func (r runaway) dead(t *testing.T, by time.Time) {
+// expectAllExited fails the test unless all processes of the job have exited by the deadline.
+func (r runaway) expectAllExited(t *testing.T, by time.Time) {
 	t.Helper()
-	trace := []unix.PollFd{{Fd: int32(r.trace.Fd())}} // no events: it waits for the end of all that write
+	trace := []unix.PollFd{{Fd: int32(r.trace.Fd())}} // without events, Poll returns when all writers have closed the pipe
 	for {
 		left := max(0, time.Until(by))
 		switch n, err := unix.Poll(trace, int(left.Milliseconds())); {
 		case n > 0:
 			return
 		case err != unix.EINTR:
-			t.Errorf("%s: something has survived: %v", r.lease, err)
+			t.Errorf("%s: a process of the job is still running (poll error: %v)", r.lease, err)
 			return
 		}
 	}
 }
 
-// exits fails the test unless exec exits with this code.
-func (r runaway) exits(t *testing.T, want int) {
+// expectExit fails the test unless exec exits with this code.
+func (r runaway) expectExit(t *testing.T, want int) {
 	t.Helper()
 	if code := r.code(t); code != want {
 		t.Errorf("%s: exit code %d, want %d; stderr %q", r.lease, code, want, r.stderr.String())
@@ -96,36 +97,37 @@ func (r runaway) exits(t *testing.T, want int) {
 	r.allGone(t, soon())
 }
 
-// holdByTracing makes this process the tracer of another. When that dies, its parent cannot
-// collect it until it has been collected here.
-func holdByTracing(t *testing.T, pid int) (collect func()) {
+// delayReaping attaches to a process with ptrace. When that process exits, its parent cannot reap
+// it until the test has called the returned function.
+func delayReaping(t *testing.T, pid int) (reap func()) {
 	t.Helper()
-	runtime.LockOSThread() // the tracer is a thread
+	runtime.LockOSThread() // ptrace attaches a thread, not a process
 	if err := unix.PtraceSeize(pid); err != nil {
 		t.Skipf("no process can be traced here: %v", err)
 	}
 	return func() {
 		var status unix.WaitStatus
 		if _, err := unix.Wait4(pid, &status, unix.WALL, nil); err != nil || status.Signal() != unix.SIGKILL {
-			t.Errorf("the guard was not held until here: %v, %v", status, err)
+			t.Errorf("waiting for the traced guard returned status %v and error %v, want SIGKILL", status, err)
 		}
 		runtime.UnlockOSThread()
 	}
 }
 
-// Whatever ends a command, nothing that it has started lives on, wherever it went.
-func TestExec_Runaways(t *testing.T) {
+// However the command ends, none of its descendants survives, even in another process group or
+// session.
+func TestExec_KillsProcessesThatLeftTheGroup(t *testing.T) {
 	t.Parallel()
 	const (
 		ttl = 4 * time.Second
-		// long is for tests in which nothing waits for the TTL: a machine that is busy with
-		// other things can take seconds to renew a lease, or to start all the commands.
+		// long is the TTL for subtests that do not wait for the lease to expire. A busy machine can
+		// take seconds to renew a lease or to start all the commands.
 		long = time.Minute
 	)
 	each := func(ttl time.Duration, end func(t *testing.T, s *server, r runaway)) func(*testing.T) {
 		return func(t *testing.T) {
 			t.Parallel()
-			s := alone(t)
+			s := startSingleNode(t)
 			for kind := range runaways {
 				end(t, s, startRunaway(t, s, kind, ttl))
 			}
@@ -133,29 +135,29 @@ func TestExec_Runaways(t *testing.T) {
 	}
 	t.Run("normal end", each(long, func(t *testing.T, s *server, r runaway) {
 		r.signal(t, syscall.SIGUSR1)
-		r.exits(t, 3)
-		r.dead(t, time.Now())
+		r.expectExit(t, 3)
+		r.expectAllExited(t, time.Now())
 		s.wasReleased(t, r.lease)
 	}))
 	t.Run("TERM", each(long, func(t *testing.T, s *server, r runaway) {
 		r.signal(t, syscall.SIGTERM)
-		r.exits(t, 143)
-		r.dead(t, time.Now())
+		r.expectExit(t, 143)
+		r.expectAllExited(t, time.Now())
 		s.wasReleased(t, r.lease)
 	}))
 	t.Run("revoked", each(ttl, func(t *testing.T, s *server, r runaway) {
 		if _, err := s.api(t).Revoke(t.Context(), wire.RevokeRequest{Name: r.lease, Token: s.lease(t, r.lease).Token, Reason: "test"}); err != nil {
 			t.Fatal(err)
 		}
-		r.dead(t, time.Now().Add(ttl))
-		r.exits(t, exitLost)
+		r.expectAllExited(t, time.Now().Add(ttl))
+		r.expectExit(t, exitLost)
 		if said := r.stderr.String(); !strings.Contains(said, "revoked") || strings.Contains(said, "could not be killed") {
-			t.Errorf("%s: stderr %q", r.lease, said)
+			t.Errorf("%s: stderr is %q, want a report of the revoke and no surviving process", r.lease, said)
 		}
 	}))
 	t.Run("exec killed", each(long, func(t *testing.T, _ *server, r runaway) {
 		r.signal(t, syscall.SIGKILL)
-		r.dead(t, time.Now().Add(ttl))
+		r.expectAllExited(t, time.Now().Add(ttl))
 	}))
 	if testing.Short() {
 		return
@@ -164,22 +166,22 @@ func TestExec_Runaways(t *testing.T) {
 		if err := syscall.Kill(r.guard(t), syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
-		r.dead(t, time.Now().Add(ttl))
-		r.exits(t, 137)
+		r.expectAllExited(t, time.Now().Add(ttl))
+		r.expectExit(t, 137)
 		s.wasReleased(t, r.lease)
 	}))
-	// A busy machine can take seconds to give back the memory of a process that was
-	// killed, and until then its parent cannot collect it.
-	t.Run("guard killed and not collected", each(long, func(t *testing.T, s *server, r runaway) {
+	// A busy machine can take seconds to free the memory of a killed process. Until then, the
+	// parent cannot reap the process.
+	t.Run("guard killed and not reaped", each(long, func(t *testing.T, s *server, r runaway) {
 		guard := r.guard(t)
-		collect := holdByTracing(t, guard)
+		reap := delayReaping(t, guard)
 		if err := syscall.Kill(guard, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
-		r.dead(t, time.Now().Add(ttl))
-		r.exits(t, 137)
+		r.expectAllExited(t, time.Now().Add(ttl))
+		r.expectExit(t, 137)
 		s.wasReleased(t, r.lease)
-		collect()
+		reap()
 	}))
 	t.Run("guard stopped, then revoked", each(ttl, func(t *testing.T, s *server, r runaway) {
 		if err := syscall.Kill(r.guard(t), syscall.SIGSTOP); err != nil {
@@ -188,14 +190,15 @@ func TestExec_Runaways(t *testing.T) {
 		if _, err := s.api(t).Revoke(t.Context(), wire.RevokeRequest{Name: r.lease, Token: s.lease(t, r.lease).Token, Reason: "test"}); err != nil {
 			t.Fatal(err)
 		}
-		r.dead(t, time.Now().Add(ttl))
-		r.exits(t, exitLost)
+		r.expectAllExited(t, time.Now().Add(ttl))
+		r.expectExit(t, exitLost)
 	}))
-	// In these nothing is renewed any more.
+	// In the remaining subtests the renewals stop, so all runaways run concurrently and share one
+	// deadline.
 	together := func(end func(s *server, all []runaway), after func(r runaway)) func(*testing.T) {
 		return func(t *testing.T) {
 			t.Parallel()
-			s := alone(t)
+			s := startSingleNode(t)
 			var all []runaway
 			for kind := range runaways {
 				all = append(all, startRunaway(t, s, kind, ttl))
@@ -203,15 +206,15 @@ func TestExec_Runaways(t *testing.T) {
 			end(s, all)
 			by := time.Now().Add(ttl)
 			for _, r := range all {
-				r.dead(t, by)
+				r.expectAllExited(t, by)
 			}
 			for _, r := range all {
 				after(r)
-				r.exits(t, exitLost)
+				r.expectExit(t, exitLost)
 			}
 		}
 	}
-	t.Run("silence", together(
+	t.Run("server down", together(
 		func(s *server, _ []runaway) { s.stop(t) },
 		func(runaway) {},
 	))
@@ -225,30 +228,31 @@ func TestExec_Runaways(t *testing.T) {
 	))
 }
 
-// A command that leaves its group itself gets the signals all the same.
-func TestExec_CommandLeavesItsGroup(t *testing.T) {
+func TestExec_SignalReachesACommandInAnotherGroup(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
-	// Not timeout(1): it ends without passing on a signal that comes right after its fork.
+	s := startSingleNode(t)
+	// The test uses setsid, because timeout(1) does not forward a signal that arrives right after
+	// its fork.
 	p := launch(t, s.address, "exec", "a", "--", "setsid", "sh", "-c", "trap 'echo done; exit 4' TERM; echo up; while :; do sleep 0.02; done")
 	p.line(t)
 	p.signal(t, syscall.SIGTERM)
 	if code := p.code(t); code != 4 {
-		t.Errorf("exit code %d", code)
+		t.Errorf("exit code %d, want 4", code)
 	}
 	if rest := p.allGone(t, soon()); rest != "done\n" {
-		t.Errorf("it said %q", rest)
+		t.Errorf("the command printed %q, want done", rest)
 	}
 	s.wasReleased(t, "a")
 }
 
-// What the shell that became exec had started before is not the command's, nor does it
-// become so when it loses its parent meanwhile.
-func TestExec_SparesWhatIsNotTheCommands(t *testing.T) {
+// A shell starts background processes and then replaces itself with exec, which inherits them as
+// children. Exec must not kill these processes, even if one of them becomes an orphan while the
+// command runs.
+func TestExec_SparesProcessesThatTheCommandDidNotStart(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	const daemon = `sleep 100 & echo $!; (until [ -e "$1" ]; do sleep 0.01; done; setsid sleep 100 & echo $!) &`
-	for end, want := range map[string]int{"exit 3": 3, "kill -9 $PPID": 137} { // the guard is its parent
+	for end, want := range map[string]int{"exit 3": 3, "kill -9 $PPID": 137} { // $PPID is the guard
 		begun := filepath.Join(t.TempDir(), "begun")
 		script := daemon + ` exec "$0" exec --grace 0 a -- sh -c '(setsid sleep 100 &); touch "$0"; sleep 0.3; ` + end + `' "$1"`
 		p := launchCommand(t, asLeasehold(s.address), "sh", "-c", script, os.Args[0], begun)
@@ -260,27 +264,27 @@ func TestExec_SparesWhatIsNotTheCommands(t *testing.T) {
 			defer func() { _ = syscall.Kill(pid, syscall.SIGKILL) }()
 			defer func() {
 				if state := stateOf(pid); state == "" || state == "Z" {
-					t.Errorf("%s: what %s is dead", end, which)
+					t.Errorf("%s: the unrelated process that %s was killed", end, which)
 				}
 			}()
 		}
 		if code := p.code(t); code != want {
-			t.Errorf("%s: exit code %d; stderr %q", end, code, p.stderr.String())
+			t.Errorf("%s: exit code %d, want %d; stderr %q", end, code, want, p.stderr.String())
 		}
 		s.wasReleased(t, "a")
 	}
 }
 
-// A KILL for the whole group, as a shell sends it to a job, leaves nothing alive of the
-// command, wherever that is.
-func TestExec_GroupKilled(t *testing.T) {
+// A shell kills a job by sending SIGKILL to its process group. Processes of the command that have
+// left the group must end too.
+func TestExec_SIGKILLToItsGroupEndsTheWholeJob(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	for kind := range runaways {
 		r := startRunaway(t, s, kind, time.Minute)
 		if err := syscall.Kill(-r.cmd.Process.Pid, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
-		r.dead(t, soon())
+		r.expectAllExited(t, soon())
 	}
 }

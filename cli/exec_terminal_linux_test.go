@@ -18,17 +18,18 @@ import (
 	"leasehold/supervise/proctree"
 )
 
-// terminal is one at which a person sits: a program runs there, as the leader of a session.
+// terminal is a pseudo-terminal in which a program runs as the session leader. The test plays the
+// user.
 type terminal struct {
 	t     *testing.T
-	keys  *os.File // what is written is typed, what is read is shown
+	keys  *os.File // the master side: a write types keys, and a read returns the screen output
 	shown output
 	cmd   *exec.Cmd
 	ended chan struct{}
-	seen  int // how much of what is shown was waited for
+	seen  int // number of bytes of shown that until has consumed
 }
 
-// Keys that a terminal makes signals of, and the one that ends the input.
+// These keys generate signals, except for Control-D, which ends the input.
 const (
 	controlC         = "\x03"
 	controlD         = "\x04"
@@ -36,15 +37,15 @@ const (
 	controlBackslash = "\x1c"
 )
 
-// sit starts a program at a new terminal.
-func sit(t *testing.T, env []string, name string, args ...string) *terminal {
+// startInTerminal starts a program in a new pseudo-terminal.
+func startInTerminal(t *testing.T, env []string, name string, args ...string) *terminal {
 	t.Helper()
 	keys, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
 		t.Skipf("NOT TESTED: no terminal can be made here: %v", err)
 	}
 	t.Cleanup(func() { keys.Close() })
-	conn, err := keys.SyscallConn() // Fd would make reads go on after Close
+	conn, err := keys.SyscallConn() // after a call of Fd, Close would not interrupt a read
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,8 +99,8 @@ func (x *terminal) types(keys string) {
 	}
 }
 
-// interrupts types a key once the program waits for its command. The command may show something
-// before that, when neither a shell nor Python is ready for a signal.
+// interrupts types a key once the program is blocked waiting for its command. The command may print
+// output earlier, when the shell or Python is not yet ready to handle a signal.
 func (x *terminal) interrupts(key string) {
 	x.t.Helper()
 	x.await("the program waits", func() bool { return stateOf(x.cmd.Process.Pid) == "S" })
@@ -117,7 +118,7 @@ func (x *terminal) await(what string, done func() bool) {
 	}
 }
 
-// until waits until something new is shown that matches a pattern.
+// until waits for new output that matches the pattern.
 func (x *terminal) until(pattern string) {
 	x.t.Helper()
 	is := regexp.MustCompile(pattern)
@@ -130,8 +131,8 @@ func (x *terminal) until(pattern string) {
 	})
 }
 
-// jobStops waits until every process of the shell's job is stopped. The shell waits for
-// one of them only, and another may still take what is typed.
+// jobStops waits until every process of the shell's job is stopped. The shell waits for only one of
+// these processes, so another could still read the next input.
 func (x *terminal) jobStops() {
 	x.t.Helper()
 	shell := x.cmd.Process.Pid
@@ -143,19 +144,19 @@ func (x *terminal) jobStops() {
 	x.await("the job is stopped", func() bool { return !slices.ContainsFunc(proctree.Descendants(shell), running) })
 }
 
-// status waits for the end of the program.
+// status waits until the program has exited, and returns its wait status.
 func (x *terminal) status() syscall.WaitStatus {
 	x.t.Helper()
 	select {
 	case <-x.ended:
 		return x.cmd.ProcessState.Sys().(syscall.WaitStatus)
 	case <-time.After(testTimeout):
-		x.t.Fatalf("it goes on, and has shown:\n%s", x.shown.String())
+		x.t.Fatalf("the program did not exit in time; the terminal shows:\n%s", x.shown.String())
 		return 0
 	}
 }
 
-// atTerminal is the environment for scripts that call "lh", which is leasehold.
+// atTerminal returns an environment in which the command "lh" runs leasehold against the server.
 func atTerminal(t *testing.T, s *server) []string {
 	t.Helper()
 	dir := t.TempDir()
@@ -165,51 +166,51 @@ func atTerminal(t *testing.T, s *server) []string {
 	return asLeasehold(s.address, "PATH="+dir+":"+os.Getenv("PATH"), "PS1=prompt> ")
 }
 
-// eachWay runs a test with a plain command, whose behaviour is the one that is wanted, and
-// with the same command under a lease.
-func eachWay(t *testing.T, test func(t *testing.T, env []string, with string)) {
-	s := alone(t)
+// eachWay runs a test three times: with a plain command, under exec and under elect. The plain run
+// shows the behavior that exec and elect must preserve. The test puts prefix before its command.
+func eachWay(t *testing.T, test func(t *testing.T, env []string, prefix string)) {
+	s := startSingleNode(t)
 	env := atTerminal(t, s)
-	for name, with := range map[string]string{"plain": "", "exec": "lh exec exec -- ", "elect": "lh elect elect -- "} {
+	for name, prefix := range map[string]string{"plain": "", "exec": "lh exec exec -- ", "elect": "lh elect elect -- "} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, env, with)
+			test(t, env, prefix)
 			if l := s.lease(t, name); l.State != "free" || l.Waiters != 0 {
-				t.Errorf("the lease is %+v", l)
+				t.Errorf("the lease is %+v, want it free and without waiters", l)
 			}
 		})
 	}
 }
 
-// A Control-C ends the script too, or runs its trap. A Control-\ ends the command alone:
-// that is bash's way.
+// Control-C ends the command and also the calling script, or runs the script's trap. Control-\ ends
+// only the command, because bash ignores SIGQUIT.
 func TestTerminal_ScriptIsInterrupted(t *testing.T) {
 	t.Parallel()
-	eachWay(t, func(t *testing.T, env []string, with string) {
-		command := with + "sh -c 'echo up; exec sleep 100'; "
-		x := sit(t, env, "bash", "-c", command+"echo next")
+	eachWay(t, func(t *testing.T, env []string, prefix string) {
+		command := prefix + "sh -c 'echo up; exec sleep 100'; "
+		x := startInTerminal(t, env, "bash", "-c", command+"echo next")
 		x.until("up")
 		x.interrupts(controlC)
 		if status := x.status(); !status.Signaled() || status.Signal() != syscall.SIGINT || strings.Contains(x.shown.String(), "next") {
-			t.Errorf("Control-C: the script ended with %x", status)
+			t.Errorf("Control-C: the script ended with status %#x, want it ended by SIGINT", status)
 		}
 
-		x = sit(t, env, "bash", "-c", "trap 'echo trapped; exit 3' INT; "+command+"echo next")
+		x = startInTerminal(t, env, "bash", "-c", "trap 'echo trapped; exit 3' INT; "+command+"echo next")
 		x.until("up")
 		x.interrupts(controlC)
 		x.until("trapped")
 		if status := x.status(); status.ExitStatus() != 3 {
-			t.Errorf("Control-C with a trap: the script ended with %x", status)
+			t.Errorf("Control-C with a trap: the script ended with status %#x, want exit code 3", status)
 		}
 
-		x = sit(t, env, "bash", "-c", command+"echo next $?")
+		x = startInTerminal(t, env, "bash", "-c", command+"echo next $?")
 		x.until("up")
 		x.interrupts(controlBackslash)
 		x.until("next 131")
 	})
 }
 
-// A program in Python that waits for the command gets its KeyboardInterrupt.
+// Control-C raises KeyboardInterrupt in a Python program that is waiting for the command.
 func TestTerminal_PythonIsInterrupted(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("python3"); err != nil {
@@ -224,32 +225,33 @@ try:
 except KeyboardInterrupt:
     child.wait()
     print("interrupted")`
-	eachWay(t, func(t *testing.T, env []string, with string) {
-		x := sit(t, env, "python3", "-c", program, "exec "+with+"sh -c 'echo up; exec sleep 100'")
+	eachWay(t, func(t *testing.T, env []string, prefix string) {
+		x := startInTerminal(t, env, "python3", "-c", program, "exec "+prefix+"sh -c 'echo up; exec sleep 100'")
 		x.until("up")
 		x.interrupts(controlC)
 		x.until("interrupted")
 	})
 }
 
-// The command reads what is typed, from its standard input or, if that is something else,
-// from the terminal; also while another program of the pipe does the same.
-func TestTerminal_Typing(t *testing.T) {
+// The command can read typed input from its standard input, or from /dev/tty if its standard input
+// is redirected. Another program in the same pipeline, such as a pager, can also read from the
+// terminal.
+func TestTerminal_CommandReadsTypedInput(t *testing.T) {
 	t.Parallel()
-	eachWay(t, func(t *testing.T, env []string, with string) {
-		x := sit(t, env, "bash", "-c", with+"sh -c 'sed s/^/read:/; exit 4'; echo next $?")
+	eachWay(t, func(t *testing.T, env []string, prefix string) {
+		x := startInTerminal(t, env, "bash", "-c", prefix+"sh -c 'sed s/^/read:/; exit 4'; echo next $?")
 		x.types("hello\n" + controlD)
 		x.until("read:hello")
 		x.until("next 4")
 
-		x = sit(t, env, "bash", "-c", with+`sh -c 'read a </dev/tty; echo "read:$a"; exit 4' </dev/null; echo "next $?"`)
+		x = startInTerminal(t, env, "bash", "-c", prefix+`sh -c 'read a </dev/tty; echo "read:$a"; exit 4' </dev/null; echo "next $?"`)
 		x.types("hello\n")
 		x.until("read:hello")
 		x.until("next 4")
 
 		const pager = `sh -c 'read line; echo "$line"; read a </dev/tty; echo "key:$a"; cat'`
-		x = sit(t, env, "bash", "-c", with+"sh -c 'echo one; sleep 0.3; echo two; exit 4' | "+pager+"; echo next ${PIPESTATUS[0]}")
-		x.until("one") // not before: a command that takes the terminal for itself has it by now
+		x = startInTerminal(t, env, "bash", "-c", prefix+"sh -c 'echo one; sleep 0.3; echo two; exit 4' | "+pager+"; echo next ${PIPESTATUS[0]}")
+		x.until("one") // if the command took over the terminal, it would have done so by now
 		x.types("q\n")
 		x.until(`key:q\s+two\s+next 4`)
 	})
@@ -258,10 +260,10 @@ func TestTerminal_Typing(t *testing.T) {
 // Control-Z stops the job, and fg continues it.
 func TestTerminal_JobControl(t *testing.T) {
 	t.Parallel()
-	eachWay(t, func(t *testing.T, env []string, with string) {
-		x := sit(t, env, "bash", "--norc", "--noprofile", "-i")
+	eachWay(t, func(t *testing.T, env []string, prefix string) {
+		x := startInTerminal(t, env, "bash", "--norc", "--noprofile", "-i")
 		x.until("prompt> ")
-		x.types(with + "sh -c 'echo \"u\"p; sed s/^/read:/; exit 4'\n")
+		x.types(prefix + "sh -c 'echo \"u\"p; sed s/^/read:/; exit 4'\n")
 		x.until("up")
 		for range 2 {
 			x.types("hello\n")
@@ -277,39 +279,40 @@ func TestTerminal_JobControl(t *testing.T) {
 		x.until("read:hello")
 		x.types(controlD + "echo next $?\n")
 		x.until("next 4")
-		x.types(with + "sh -c 'echo \"u\"p; exec sleep 100'\n")
+		x.types(prefix + "sh -c 'echo \"u\"p; exec sleep 100'\n")
 		x.until("up")
 		x.interrupts(controlC)
 		x.until("prompt> ")
 		x.types("exit 5\n")
 		if status := x.status(); status.ExitStatus() != 5 {
-			t.Errorf("the shell ended with %x", status)
+			t.Errorf("the shell ended with status %#x, want exit code 5", status)
 		}
 	})
 }
 
-// Where no shell could continue it, a Control-Z does nothing.
-func TestTerminal_NoJobControl(t *testing.T) {
+// Without an interactive shell that could resume the command, Control-Z has no effect.
+func TestTerminal_ControlZIsIgnoredWithoutJobControl(t *testing.T) {
 	t.Parallel()
-	eachWay(t, func(t *testing.T, env []string, with string) {
-		x := sit(t, env, "sh", "-c", "exec "+with+"sh -c 'echo up; sed -u s/^/read:/; exit 4'")
+	eachWay(t, func(t *testing.T, env []string, prefix string) {
+		x := startInTerminal(t, env, "sh", "-c", "exec "+prefix+"sh -c 'echo up; sed -u s/^/read:/; exit 4'")
 		x.until("up")
 		x.types(controlZ)
 		x.types("hello\n")
 		x.until("read:hello")
 		x.types(controlD)
 		if status := x.status(); status.ExitStatus() != 4 {
-			t.Errorf("it ended with %x", status)
+			t.Errorf("the command ended with status %#x, want exit code 4", status)
 		}
 	})
 }
 
-// Commands that wait, or show what happens, are ended by a key like any other program.
-func TestTerminal_OtherCommands(t *testing.T) {
+// Control-C and Control-\ end the leasehold commands that wait or watch, as they end any other
+// program.
+func TestTerminal_KeysEndLongRunningCommands(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	env := atTerminal(t, s)
-	for command, shows := range map[string]string{ // when it has begun; "": then it stands in the queue
+	for command, shows := range map[string]string{ // output that shows that the command has started; "" if the command waits in the queue
 		"sh -c 'echo up; exec sleep 100'": "up",
 		"lh acquire --wait 1m LEASE":      "",
 		"lh exec --wait 1m LEASE -- true": "",
@@ -330,7 +333,7 @@ func TestTerminal_OtherCommands(t *testing.T) {
 				s.until(t, fmt.Sprint("waiters are ", n), func() bool { return s.lease(t, name).Waiters == n })
 			}
 			end := func(then, key string) *terminal {
-				x := sit(t, env, "bash", "-c", strings.Replace(command, "LEASE", name, 1)+then)
+				x := startInTerminal(t, env, "bash", "-c", strings.Replace(command, "LEASE", name, 1)+then)
 				if shows == "" {
 					waiters(1)
 				}
@@ -340,9 +343,9 @@ func TestTerminal_OtherCommands(t *testing.T) {
 			}
 			x := end("; echo next", controlC)
 			if status := x.status(); !status.Signaled() || status.Signal() != syscall.SIGINT {
-				t.Errorf("Control-C: the script ended with %x", status)
+				t.Errorf("Control-C: the script ended with status %#x, want it ended by SIGINT", status)
 			}
-			waiters(0) // the server notices that the client has hung up
+			waiters(0) // the server notices that the client has disconnected
 			end("; echo next $?", controlBackslash).until("next 131")
 			waiters(0)
 			if !taken {
@@ -352,12 +355,12 @@ func TestTerminal_OtherCommands(t *testing.T) {
 	}
 }
 
-// When the terminal goes away, so does the command, and its lease.
-func TestTerminal_HangsUp(t *testing.T) {
+// Closing the terminal ends the command and releases its lease.
+func TestTerminal_ClosingItEndsTheCommand(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	env := atTerminal(t, s)
-	x := sit(t, env, "bash", "--norc", "--noprofile", "-i")
+	x := startInTerminal(t, env, "bash", "--norc", "--noprofile", "-i")
 	x.until("prompt> ")
 	x.types("lh exec a -- sh -c 'echo \"u\"p; exec sleep 100'\n")
 	x.until("up")
@@ -367,14 +370,14 @@ func TestTerminal_HangsUp(t *testing.T) {
 	s.wasReleased(t, "a")
 }
 
-// A command that is ended because its lease is lost may have changed the terminal, as an editor
-// does. Then the shell, or the next command of elect, finds it as it was.
-func TestTerminal_AfterALostLease(t *testing.T) {
+// The command changes the terminal settings, as an editor does, and is killed when its lease is
+// lost. The shell, or the next command that elect starts, must find the original settings.
+func TestTerminal_SettingsAreRestoredAfterALostLease(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	const usual = `\nisig icanon iexten echo `
 	for command, next := range map[string]string{"exec": "code 123", "elect": "leading"} {
-		x := sit(t, atTerminal(t, s), "bash", "--norc", "--noprofile", "-i")
+		x := startInTerminal(t, atTerminal(t, s), "bash", "--norc", "--noprofile", "-i")
 		x.until("prompt> ")
 		x.types("lh " + command + " --ttl 5s " + command + " -- sh -c 'stty -a; stty -echo -icanon -isig; echo \"u\"p; exec sleep 100'; echo code $?; stty -a\n")
 		x.until(usual)

@@ -9,8 +9,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Who has named no servers, and finds none at the usual addresses, is told how to name them.
-func TestReport_NobodyAtTheDefaults(t *testing.T) {
+// The hint about --server appears only if the user has not configured any servers.
+func TestReport_UnreachableDefaultServers_ExplainsHowToSetServers(t *testing.T) {
 	t.Parallel()
 	for _, servers := range []string{"", "10.0.0.1:8001"} {
 		var stderr bytes.Buffer
@@ -18,12 +18,13 @@ func TestReport_NobodyAtTheDefaults(t *testing.T) {
 		p.addresses(newAccess())
 		p.report(&client.Error{Problem: wire.Problem{Code: "unreachable", Detail: "connection refused"}})
 		if got := strings.Contains(stderr.String(), "--server or "+serversVariable); got != (servers == "") {
-			t.Errorf("with servers %q it says %q", servers, stderr.String())
+			t.Errorf("with the servers %q the report is %q, want a hint about --server only if none are set", servers, stderr.String())
 		}
 	}
 }
 
-// The exit code of a refused write is 1; 123 is for leases that are lost.
+// A write that is refused for a stale token exits with 1. Exit code 123 is reserved for a lost
+// lease.
 func TestExitCode_StaleToken(t *testing.T) {
 	if code := exitCode(&client.Error{Problem: wire.Problem{Code: "stale_token"}}); code != exitError {
 		t.Errorf("exit code %d, want %d", code, exitError)

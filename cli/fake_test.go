@@ -16,7 +16,7 @@ import (
 	"leasehold/lease"
 )
 
-// result of one run of the command line.
+// result is the outcome of one command line.
 type result struct {
 	code           int
 	stdout, stderr string
@@ -34,7 +34,7 @@ func runWith(ctx context.Context, server string, args ...string) result {
 	return result{code, stdout.String(), stderr.String()}
 }
 
-// onlyServers is an environment that names the servers, and nothing else.
+// onlyServers returns a getenv function for an environment that contains only LEASEHOLD_SERVER.
 func onlyServers(servers string) func(string) string {
 	return func(name string) string { return map[string]string{serversVariable: servers}[name] }
 }
@@ -55,8 +55,9 @@ func (r result) expect(t *testing.T, code int, stdout, stderr string) {
 	}
 }
 
-// expectLine runs a command line and checks its result. TIME in it stands for a duration that the
-// command uses up: a second, and ten if a busy machine got nothing done in that.
+// expectLine runs a command line and checks its result. The word TIME in the line stands for how
+// long the command runs. It is first replaced by 1s. If the result is then unexpected, as it can be
+// on a busy machine, the line runs again with 10s.
 func expectLine(t *testing.T, server, line string, code int, stdout, stderr string) result {
 	t.Helper()
 	runFor := func(d string) result {
@@ -71,21 +72,23 @@ func expectLine(t *testing.T, server, line string, code int, stdout, stderr stri
 	return r
 }
 
-// handle starts a server that answers as a test says. On a busy machine a client may also ask
-// it who leads, and for the members.
-func handle(t *testing.T, f http.HandlerFunc) string {
+// fakeServer starts an HTTP server with the given handler, and returns its URL. The handler must
+// tolerate additional requests: on a busy machine, a client may also request the leader and the
+// members.
+func fakeServer(t *testing.T, f http.HandlerFunc) string {
 	t.Helper()
 	s := httptest.NewServer(f)
 	t.Cleanup(s.Close)
 	return s.URL
 }
 
-func answer(w http.ResponseWriter, status int, body any) {
+func respond(w http.ResponseWriter, status int, body any) {
 	w.WriteHeader(status)
 	json.NewEncoder(w).Encode(body)
 }
 
-// fakeNode is a server of one node: the real state machine without Raft or time.
+// fakeNode serves the HTTP API of a single node. It uses the real lease table, but has no Raft and
+// no expiry.
 type fakeNode struct {
 	mu    sync.Mutex // guards table and index
 	table lease.Table
@@ -101,25 +104,25 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/v1/acquire":
 		var a wire.AcquireRequest
 		json.NewDecoder(r.Body).Decode(&a)
-		n.answer(w, lease.Acquire{
+		n.applyAndRespond(w, lease.Acquire{
 			Name: a.Name, Holder: a.Holder, RequestID: a.RequestID, Value: a.Value, Reclaim: a.Reclaim,
 			TTL: time.Duration(a.TTLMillis) * time.Millisecond,
 		})
 	case "/v1/renew":
 		var a wire.RenewRequest
 		json.NewDecoder(r.Body).Decode(&a)
-		n.answer(w, lease.Renew{
+		n.applyAndRespond(w, lease.Renew{
 			Name: a.Name, Holder: a.Holder, Token: a.Token, Value: a.Value,
 			TTL: time.Duration(a.TTLMillis) * time.Millisecond,
 		})
 	case "/v1/release":
 		var a wire.ReleaseRequest
 		json.NewDecoder(r.Body).Decode(&a)
-		n.answer(w, lease.Release{Name: a.Name, Holder: a.Holder, Token: a.Token})
+		n.applyAndRespond(w, lease.Release{Name: a.Name, Holder: a.Holder, Token: a.Token})
 	case "/v1/revoke":
 		n.revoke(w, r)
-	case "/v1/batch": // as a node that does not know it, so that the calls come one by one
-		answer(w, 404, wire.Problem{Code: "not_found"})
+	case "/v1/batch": // act as a node without this route, so that clients send single requests
+		respond(w, 404, wire.Problem{Code: "not_found"})
 	default:
 		if strings.HasPrefix(r.URL.Path, "/v1/registers/") {
 			if r.Method == http.MethodPut {
@@ -130,34 +133,34 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		name := strings.TrimPrefix(r.URL.Path, "/v1/leases/")
-		answer(w, http.StatusOK, leaseView(name, n.table.Get(name)))
+		respond(w, http.StatusOK, leaseView(name, n.table.Get(name)))
 	}
 }
 
-func (n *fakeNode) answer(w http.ResponseWriter, c lease.Command) {
+func (n *fakeNode) applyAndRespond(w http.ResponseWriter, c lease.Command) {
 	n.index++
 	res := n.table.Apply(lease.Entry{Index: n.index, Term: 1}, c)
 	switch res.Err {
 	case nil:
 	case lease.ErrHeld:
-		answer(w, 409, wire.Problem{Code: "held", Detail: "token is live", Lease: new(leaseView(res.Name, res.Lease)), RetryAfterMillis: new(int64(1500))})
+		respond(w, 409, wire.Problem{Code: "held", Detail: "token is live", Lease: new(leaseView(res.Name, res.Lease)), RetryAfterMillis: new(int64(1500))})
 		return
 	case lease.ErrNotHolder:
-		answer(w, 409, wire.Problem{Code: "not_holder", Detail: "another holds it"})
+		respond(w, 409, wire.Problem{Code: "not_holder", Detail: "another holds it"})
 		return
 	case lease.ErrRequestEnded:
-		answer(w, 410, wire.Problem{Code: "request_ended", Detail: "that grant is over"})
+		respond(w, 410, wire.Problem{Code: "request_ended", Detail: "that grant is over"})
 		return
 	default:
-		answer(w, 410, wire.Problem{Code: "lease_lost", Detail: "no such grant"})
+		respond(w, 410, wire.Problem{Code: "lease_lost", Detail: "no such grant"})
 		return
 	}
 	if _, ok := c.(lease.Release); ok {
-		answer(w, 200, wire.Release{Name: res.Name, Token: res.Ended.Token, Index: res.Ended.Index, Already: res.Already})
+		respond(w, 200, wire.Release{Name: res.Name, Token: res.Ended.Token, Index: res.Ended.Index, Already: res.Already})
 		return
 	}
 	g := res.Lease.Grant
-	answer(w, 200, wire.Grant{
+	respond(w, 200, wire.Grant{
 		Name: res.Name, Holder: g.Holder, Token: g.Token, TTLMillis: g.TTL.Milliseconds(), RemainingMillis: g.TTL.Milliseconds(),
 		Value: g.Value, RequestID: g.RequestID, Replayed: res.Replayed, ClusterID: "c1", Term: 1, Index: n.index,
 	})
@@ -182,16 +185,16 @@ func (n *fakeNode) held() int {
 	return n.table.Len()
 }
 
-// revoke and putRegister are what a node makes of these calls.
+// revoke handles /v1/revoke.
 func (n *fakeNode) revoke(w http.ResponseWriter, r *http.Request) {
 	var a wire.RevokeRequest
 	json.NewDecoder(r.Body).Decode(&a)
 	res := n.apply(lease.Revoke{Name: a.Name, Token: a.Token, Reason: a.Reason})
 	if res.Err != nil {
-		answer(w, 410, wire.Problem{Code: "lease_lost", Detail: "no such grant"})
+		respond(w, 410, wire.Problem{Code: "lease_lost", Detail: "no such grant"})
 		return
 	}
-	answer(w, 200, wire.Revoke{Name: a.Name, Token: a.Token, Index: res.Ended.Index, Already: res.Already})
+	respond(w, 200, wire.Revoke{Name: a.Name, Token: a.Token, Index: res.Ended.Index, Already: res.Already})
 }
 
 func (n *fakeNode) putRegister(w http.ResponseWriter, r *http.Request) {
@@ -201,10 +204,10 @@ func (n *fakeNode) putRegister(w http.ResponseWriter, r *http.Request) {
 	res := n.apply(lease.Write{Register: name, Value: a.Value, Token: a.Token, Lease: a.Lease})
 	reg := res.Register
 	if res.Err != nil {
-		answer(w, 412, wire.Problem{Code: "stale_token", Detail: "token is stale", HighestToken: reg.HighestToken})
+		respond(w, 412, wire.Problem{Code: "stale_token", Detail: "token is stale", HighestToken: reg.HighestToken})
 		return
 	}
-	answer(w, 200, wire.Write{
+	respond(w, 200, wire.Write{
 		Name: name, Value: a.Value, Index: n.index, Token: a.Token, Lease: a.Lease, Fenced: a.Token != 0, Verdict: "accepted",
 		HighestToken: reg.HighestToken, Accepted: reg.Accepted, Refused: reg.Refused, ClusterID: "c1", Term: 1,
 	})
@@ -214,7 +217,7 @@ func (n *fakeNode) getRegister(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, "/v1/registers/")
 	reg := httpapi.RegisterOf(name, n.table.Register(name))
 	reg.Index = n.index
-	answer(w, 200, reg)
+	respond(w, 200, reg)
 }
 
 func (n *fakeNode) apply(c lease.Command) lease.Result {

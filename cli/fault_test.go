@@ -16,11 +16,12 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// labNodes are three nodes with --lab on real TCP, each with its own folder.
+// labNodes is a cluster of three nodes that run with --lab, on real TCP ports and real data
+// directories.
 type labNodes struct {
 	t     *testing.T
 	nodes map[string]*server // by id
-	all   string             // their addresses
+	all   string             // the addresses of all nodes, separated by commas
 }
 
 func startLab(t *testing.T, flags ...string) *labNodes {
@@ -28,7 +29,7 @@ func startLab(t *testing.T, flags ...string) *labNodes {
 	x := &labNodes{t: t, nodes: make(map[string]*server)}
 	members, dir := reserveMembers(t, 3), t.TempDir()
 	for _, m := range members {
-		x.nodes[m.ID] = begin(t, filepath.Join(dir, m.ID), m.Address, append([]string{
+		x.nodes[m.ID] = startAsync(t, filepath.Join(dir, m.ID), m.Address, append([]string{
 			"--id", m.ID, "--cluster", members.String(),
 			// The tests expect the leader to stay, even if a busy machine stalls the nodes for a moment.
 			"--heartbeat-timeout", "1s", "--election-timeout", "1s", "--lab",
@@ -39,7 +40,8 @@ func startLab(t *testing.T, flags ...string) *labNodes {
 	return x
 }
 
-// status of a node, or nothing if it does not answer within a second.
+// status returns the status of a node, or the zero value if the node does not respond within a
+// second.
 func (x *labNodes) status(id string) (st wire.Status) {
 	c := http.Client{Timeout: time.Second}
 	defer c.CloseIdleConnections()
@@ -52,16 +54,17 @@ func (x *labNodes) status(id string) (st wire.Status) {
 	return st
 }
 
-// leader waits until one of the nodes, but those named, leads, and gives its id.
-func (x *labNodes) leader(but ...string) (leader string) {
+// leader waits until a node is the leader, and returns its ID. It ignores the node in except, if
+// one is given.
+func (x *labNodes) leader(except ...string) (leader string) {
 	x.t.Helper()
-	other := x.nodes["n1"] // which is to go on meanwhile
-	if len(but) > 0 && but[0] == "n1" {
+	other := x.nodes["n1"] // until fails if its node exits, so use a node that keeps running
+	if len(except) > 0 && except[0] == "n1" {
 		other = x.nodes["n2"]
 	}
-	other.until(x.t, "somebody leads", func() bool {
+	other.until(x.t, "a node is the leader", func() bool {
 		for id := range x.nodes {
-			if len(but) > 0 && id == but[0] {
+			if len(except) > 0 && id == except[0] {
 				continue
 			}
 			if st := x.status(id); st.Role == "leader" && st.AppliedIndex > 0 {
@@ -84,7 +87,7 @@ func (x *labNodes) follower() string {
 	return "n2"
 }
 
-// fault runs leasehold fault for a node and wants it to succeed.
+// fault runs "leasehold fault" against a node, and fails the test unless the command succeeds.
 func (x *labNodes) fault(id string, args ...string) result {
 	x.t.Helper()
 	r := run(x.t, x.nodes[id].address, append([]string{"fault"}, args...)...)
@@ -92,20 +95,20 @@ func (x *labNodes) fault(id string, args ...string) result {
 	return r
 }
 
-// said waits until a node has logged something.
-func (x *labNodes) said(id, what string) {
+// awaitLog waits until the log of a node contains the text.
+func (x *labNodes) awaitLog(id, what string) {
 	x.t.Helper()
 	n := x.nodes[id]
-	n.until(x.t, "it says "+what, func() bool { return strings.Contains(n.stderr.String(), what) })
+	n.until(x.t, "the log contains "+what, func() bool { return strings.Contains(n.stderr.String(), what) })
 }
 
-// A leader that is cut off is replaced, its fault is shown to whoever asks, and when it
-// is healed by hand the old leader follows with all grants.
-func TestFault_CutLeader(t *testing.T) {
+// A leader that is cut off is replaced, and "fault list" and "status" show its fault. After "fault
+// heal", the old leader catches up with the grant that it missed.
+func TestFault_CutLeader_IsReplacedAndCatchesUp(t *testing.T) {
 	t.Parallel()
 	x := startLab(t)
 	old := x.leader()
-	x.said(old, "LAB MODE: anyone")
+	x.awaitLog(old, "LAB MODE: anyone")
 	x.fault(old, "cut", "--for", "5m").expect(t, exitDone, "f1: cut to and from all nodes for 5m0s\n", "")
 	next := x.leader(old)
 	r := run(t, x.all, "acquire", "--holder", "h", "--ttl", "1h", "--json", "jobs/a")
@@ -114,29 +117,28 @@ func TestFault_CutLeader(t *testing.T) {
 		t.Fatalf("no grant with the old leader cut off: %+v", r)
 	}
 	if st := x.status(old); st.Leases != 0 || !st.Lab || len(st.Faults) != 1 {
-		t.Errorf("the old leader is at %+v; it should have its fault, and not the grant", st)
+		t.Errorf("the old leader has the status %+v, want one fault and no lease", st)
 	}
 	run(t, x.all, "fault", "list").expect(t, exitDone, "f1  cut to and from all nodes for 5m0s", "")
 	run(t, x.all, "fault", "list", "--json").expect(t, exitDone, `{"node":"`+next+`","faults":[]}`, "")
 	run(t, x.all, "status").expect(t, exitDone, old+" is in lab mode (--lab) and has the fault f1: cut", "")
 	run(t, x.all, "fault", "heal").expect(t, exitDone, old+": healed f1, cut to and from all nodes", "")
 	x.nodes[old].until(t, "it has caught up", func() bool { return x.status(old).Leases == 1 })
-	x.said(old, `FAULT healed: id=f1 what="cut to and from all nodes for 5m0s" why="by request"`)
+	x.awaitLog(old, `FAULT healed: id=f1 what="cut to and from all nodes for 5m0s" why="by request"`)
 }
 
-// The command line repeats a request whose answer was dropped, with the same request
-// id, and so learns of the grant that it has.
-func TestFault_DropReply(t *testing.T) {
+// When a response is dropped, the command retries with the same request ID, and receives the grant
+// that its first attempt created.
+func TestFault_DropReply_RetryReturnsTheSameGrant(t *testing.T) {
 	t.Parallel()
 	x := startLab(t)
 	leader := x.leader()
 	x.fault(leader, "drop-reply", "--count", "1", "--path", "/v1/acquire", "--for", "1m").expect(t, exitDone, "f1: drop_reply 1 of /v1/acquire for 1m0s", "")
 	run(t, x.nodes[leader].address, "acquire", "--holder", "h", "--ttl", "1h", "jobs/a").expect(t, exitDone, "replayed", "")
-	x.said(leader, "it has dropped the requested number of responses")
+	x.awaitLog(leader, "it has dropped the requested number of responses")
 }
 
-// A slow disk of the leader makes every write slow, for as long as it lasts.
-func TestFault_SlowFsync(t *testing.T) {
+func TestFault_SlowFsync_DelaysWrites(t *testing.T) {
 	t.Parallel()
 	x := startLab(t)
 	leader := x.leader()
@@ -144,15 +146,16 @@ func TestFault_SlowFsync(t *testing.T) {
 	start := time.Now()
 	x.nodes[leader].acquire(t, "slow")
 	if took := time.Since(start); took < 300*time.Millisecond {
-		t.Errorf("an acquire took %v", took)
+		t.Errorf("an acquire took %v, want at least the fsync delay of 300ms", took)
 	}
 	x.fault(leader, "heal", "f1").expect(t, exitDone, "healed f1, slow_fsync by 300ms", "")
 	run(t, x.nodes[leader].address, "fault", "heal", "f1").expect(t, exitError, "", "not_found: fault f1 is not active on node "+leader)
 	run(t, x.nodes[leader].address, "fault", "heal").expect(t, exitDone, leader+": nothing to heal", "")
 }
 
-// A node whose disk is full ends as with a real one, and starts again with its state.
-func TestFault_DiskFull(t *testing.T) {
+// An injected full disk stops the node, as a real full disk does. The next leader still has the
+// earlier grant.
+func TestFault_DiskFull_StopsTheNode(t *testing.T) {
 	t.Parallel()
 	x := startLab(t)
 	id := x.leader()
@@ -162,31 +165,30 @@ func TestFault_DiskFull(t *testing.T) {
 	if r := run(t, n.address, "acquire", "--holder", "w1", "--ttl", "1h", "--timeout", "1s", "during"); r.code == exitDone {
 		t.Error("a grant was made on a full disk")
 	}
-	n.refused(t, exitError, "write the log: no space left on device (injected fault)")
+	n.expectFailure(t, exitError, "write the log: no space left on device (injected fault)")
 	run(t, x.nodes[x.leader(id)].address, "get", "--json", "before").expect(t, exitDone, fmt.Sprintf(`"token":%d`, g.Token), "")
 }
 
-// A node that is told to stop while it is cut off heals itself first, and ends in
-// good order.
-func TestFault_StopDuringCut(t *testing.T) {
+// A node that is stopped while faults are active heals them first, and then shuts down cleanly.
+func TestFault_StoppingNodeHealsItsFaults(t *testing.T) {
 	t.Parallel()
 	x := startLab(t)
 	id := x.leader()
 	x.fault(id, "slow_fsync", "--delay", "1m", "--for", "10m")
 	x.fault(id, "delay", "--delay", "200ms", "--for", "10m")
 	x.fault(id, "cut", "--peers", "clients", "--for", "10m")
-	x.said(id, "FAULT begins: id=f3") // after its answer
+	x.awaitLog(id, "FAULT begins: id=f3") // the fault begins only after the response was sent
 	x.nodes[id].stop(t)
 	if log := x.nodes[id].stderr.String(); strings.Count(log, `why="this node is stopping"`) != 3 || strings.Contains(log, "deadline exceeded") {
 		t.Errorf("the node must heal all three faults, so that no step of the shutdown times out:\n%s", log)
 	}
-	x.said(id, `FAULT healed: id=f3 what="cut to and from clients for 10m0s" why="this node is stopping"`)
+	x.awaitLog(id, `FAULT healed: id=f3 what="cut to and from clients for 10m0s" why="this node is stopping"`)
 	x.leader(id)
 }
 
-// A schedule is played in its order and time on the nodes that it means, roles found
-// when they are due.
-func TestFault_Schedule(t *testing.T) {
+// The steps of a schedule run in order, at their times and on their nodes. A role such as "leader"
+// is resolved to a node when its step is due.
+func TestFault_Schedule_InjectsEachStepOnTime(t *testing.T) {
 	t.Parallel()
 	x := startLab(t)
 	follower := x.follower()
@@ -206,15 +208,15 @@ func TestFault_Schedule(t *testing.T) {
 	r.expect(t, exitDone, follower+": f1 delay by 1ms to and from n9 for 10m0s", "")
 	r.expect(t, exitDone, "300ms  "+x.leader()+": f", "")
 	if took := time.Since(start); took < 300*time.Millisecond || strings.Count(r.stdout, "\n") != 10 {
-		t.Errorf("after %v it had said:\n%s", took, r.stdout)
+		t.Errorf("the schedule took %v, want at least 300ms and 10 lines of output:\n%s", took, r.stdout)
 	}
 	for id := range x.nodes {
-		want := 3 // the follower has no link to itself, and so lacks one step, but it alone has the first
+		want := 3 // the follower gets the first step, but skips the step whose only peer is itself
 		if id == x.leader() {
 			want++
 		}
 		if got := x.status(id).Faults; len(got) != want {
-			t.Errorf("in %s %+v are on, want %d", id, got, want)
+			t.Errorf("%s has the active faults %+v, want %d faults", id, got, want)
 		}
 	}
 	run(t, x.all, "fault", "heal")
@@ -225,10 +227,9 @@ func TestFault_Schedule(t *testing.T) {
 	run(t, x.all, "fault", "--schedule", file, "--json").expect(t, exitError, `{"at_ms":300,"node":"`, "at 200ms, clock_stall on n9: there is no node n9")
 }
 
-// What a schedule cannot be is told before any of it is played.
-func TestFault_Schedule_Refused(t *testing.T) {
+func TestFault_Schedule_IsValidatedBeforeItRuns(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "schedule.jsonl")
-	server := dead(t)
+	server := unusedAddress(t)
 	run(t, server, "fault", "--schedule", file).expect(t, exitUsage, "", "no such file")
 	for text, want := range map[string]string{
 		"":                                      "the schedule has no steps",
@@ -248,9 +249,9 @@ func TestFault_Schedule_Refused(t *testing.T) {
 	run(t, server, "fault", "--schedule", file).expect(t, exitUnavailable, "", "no node responded")
 }
 
-// A command line that cannot be understood says what is missing, and asks nobody.
-func TestFault_Usage(t *testing.T) {
-	server := dead(t)
+// An invalid command line is reported as a usage error before any server is contacted.
+func TestFault_UsageErrors(t *testing.T) {
+	server := unusedAddress(t)
 	for _, tc := range []struct{ args, want string }{
 		{"", "a command is missing"},
 		{"burn", `unknown command "burn"`},
@@ -280,22 +281,22 @@ func TestFault_Usage(t *testing.T) {
 	run(t, server, "fault", "list").expect(t, exitUnavailable, "unreachable", "no node responded")
 }
 
-// A node that was not started with --lab takes no faults.
-func TestFault_NoLab(t *testing.T) {
+func TestFault_IsRefusedWithoutLabMode(t *testing.T) {
 	t.Parallel()
-	address := dead(t)
+	address := unusedAddress(t)
 	s := start(t, filepath.Join(t.TempDir(), "data"), address)
 	run(t, address, "fault", "cut", "--for", "1s").expect(t, exitError, "", "forbidden: fault injection is off because node n1 was not started with --lab")
 	run(t, address, "fault", "heal").expect(t, exitError, "", "was not started with --lab")
 	run(t, address, "fault", "list").expect(t, exitDone, "none (not started with --lab)", "")
 	if strings.Contains(s.stderr.String(), "LAB") {
-		t.Error("it says that it is a lab")
+		t.Error("the log mentions lab mode, although the node runs without --lab")
 	}
 }
 
-// A lab notices like any node that a waiting client has hung up, also when bytes that
-// nobody reads came before, before any fault and after one of this very connection.
-func TestFault_ClientHangsUp(t *testing.T) {
+// Lab mode wraps connections in order to inject faults. A node must still notice that a waiting
+// client has disconnected, even if unread bytes precede the disconnect. The test checks a
+// connection that never had a fault, and a connection whose delay was healed.
+func TestFault_LabNodeDetectsADisconnectedWaiter(t *testing.T) {
 	t.Parallel()
 	x := startLab(t)
 	leader := x.leader()
@@ -307,26 +308,26 @@ func TestFault_ClientHangsUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		say := func(request string) {
+		send := func(request string) {
 			if _, err := fmt.Fprint(c, request); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if delayed {
 			x.fault(leader, "delay", "--delay", "50ms", "--peers", "clients", "--for", "5m")
-			x.said(leader, "FAULT begins: id=f1") // after its answer
-			start := time.Now()                   // before it is sent, for the delay begins there
-			say("GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
+			x.awaitLog(leader, "FAULT begins: id=f1") // the fault begins only after the response was sent
+			start := time.Now()                       // the delay begins when the request is sent
+			send("GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
 			if line, err := bufio.NewReader(c).ReadString('\n'); err != nil || !strings.Contains(line, "200") || time.Since(start) < 100*time.Millisecond {
-				t.Fatalf("%q, %v after %v, want 200 after 100 ms", line, err, time.Since(start))
+				t.Fatalf("GET /livez returned %q, %v after %v, want 200 after at least 100 ms", line, err, time.Since(start))
 			}
 			x.fault(leader, "heal", "f1")
 		}
 		body := fmt.Sprintf(`{"name":"held","holder":"w%d","ttl_ms":60000,"wait_ms":600000}`, i)
-		say(fmt.Sprintf("POST /v1/acquire HTTP/1.1\r\nHost: n1\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
+		send(fmt.Sprintf("POST /v1/acquire HTTP/1.1\r\nHost: n1\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
 		n.until(t, "the request waits", func() bool { return x.status(leader).Waiters == 1 })
 		if runtime.GOOS == "linux" { // other systems do not detect a disconnect behind unread bytes
-			say("GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n") // which nobody reads while the other waits
+			send("GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n") // the server does not read this while the acquire waits
 		}
 		c.Close()
 		n.until(t, "the waiter is gone", func() bool { return x.status(leader).Waiters == 0 })

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// pipeTo makes a FIFO, and gives the end for writing once a command has opened the other.
+// pipeTo creates a FIFO and passes its path to start. It returns the write end once a command has
+// opened the FIFO for reading.
 func pipeTo(t *testing.T, start func(fifo string)) *os.File {
 	t.Helper()
 	fifo := filepath.Join(t.TempDir(), "fifo")
@@ -28,13 +29,12 @@ func pipeTo(t *testing.T, start func(fifo string)) *os.File {
 		t.Cleanup(func() { f.Close() })
 		return f
 	case <-time.After(testTimeout):
-		t.Fatal("nobody reads the file")
+		t.Fatal("the command did not open the FIFO")
 		return nil
 	}
 }
 
-// A signal ends a command that reads a file which does not end.
-func TestRun_UnendingFile_Signal(t *testing.T) {
+func TestRun_SignalInterruptsABlockedFileRead(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{
 		"list --key-file FIFO",
@@ -49,23 +49,23 @@ func TestRun_UnendingFile_Signal(t *testing.T) {
 			t.Parallel()
 			var p *process
 			pipeTo(t, func(fifo string) {
-				p = launch(t, dead(t), strings.Fields(strings.Replace(line, "FIFO", fifo, 1))...)
+				p = launch(t, unusedAddress(t), strings.Fields(strings.Replace(line, "FIFO", fifo, 1))...)
 			})
 			p.signal(t, syscall.SIGTERM)
 			if code := p.code(t); code != exitSignal+int(syscall.SIGTERM) {
-				t.Errorf("exit code %d, %q", code, p.stderr.String())
+				t.Errorf("exit code %d, want %d; stderr %q", code, exitSignal+int(syscall.SIGTERM), p.stderr.String())
 			}
 		})
 	}
 }
 
-// A key may come from a pipe, as that of <(…).
+// --key-file accepts a pipe, such as the shell's process substitution <(…).
 func TestRun_KeyFromPipe(t *testing.T) {
 	t.Parallel()
 	keys := make(chan string, 10)
-	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
+	server := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		keys <- r.Header.Get("X-Leasehold-Key")
-		answer(w, http.StatusUnauthorized, map[string]any{"code": "unauthenticated"})
+		respond(w, http.StatusUnauthorized, map[string]any{"code": "unauthenticated"})
 	})
 	var p *process
 	f := pipeTo(t, func(fifo string) { p = launch(t, server, "list", "--key-file", fifo) })
@@ -75,18 +75,18 @@ func TestRun_KeyFromPipe(t *testing.T) {
 	f.Close()
 	p.code(t)
 	if key := <-keys; key != "nightly.secret" {
-		t.Errorf("the server got the key %q", key)
+		t.Errorf("the server got the key %q, want nightly.secret", key)
 	}
 }
 
-// A command that is ended because its key was taken back is told so.
-func TestExec_Lost_KeyRefused(t *testing.T) {
+// If exec loses its lease because its API key was removed, the error message names that cause.
+func TestExec_RemovedKey_IsReportedAsTheCauseOfTheLoss(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	keys := filepath.Join(dir, "keys")
 	nightly, _ := addKey(t, keys, "nightly", "write")
 	addKey(t, keys, "ops", "admin")
-	s := start(t, filepath.Join(dir, "data"), dead(t), "--keys", keys)
+	s := start(t, filepath.Join(dir, "data"), unusedAddress(t), "--keys", keys)
 	p := launch(t, s.address, "exec", "--key-file", nightly, "--ttl", "4s", "a", "--", "sh", "-c", "echo up; sleep 100")
 	p.line(t)
 	text, err := os.ReadFile(keys)
@@ -99,15 +99,15 @@ func TestExec_Lost_KeyRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code := p.code(t); code != exitLost || !strings.Contains(p.stderr.String(), "last attempt: unauthenticated: ") {
-		t.Errorf("exit code %d, %q", code, p.stderr.String())
+		t.Errorf("got exit code %d and stderr %q, want %d and the cause unauthenticated", code, p.stderr.String(), exitLost)
 	}
 }
 
-// A key that is cut off while it is written, by a kill or a full disk, leaves a file that has
-// all that was in it, and to which the next can add.
-func TestKey_EndsWithinItsWrite(t *testing.T) {
+// A kill or a full disk can interrupt "leasehold key" in the middle of its write. The key file must
+// keep its earlier content, and a later command must be able to add a key.
+func TestKey_PartialWriteLeavesAUsableFile(t *testing.T) {
 	t.Parallel()
-	const limit = 512 // a unit of ulimit -f
+	const limit = 512 // ulimit -f counts in blocks of this size
 	for _, room := range []int{1, 8, 20, 80} {
 		keys := filepath.Join(t.TempDir(), "keys")
 		addKey(t, keys, "before", "read")
@@ -123,7 +123,7 @@ func TestKey_EndsWithinItsWrite(t *testing.T) {
 		code := p.code(t)
 		after, err := os.ReadFile(keys)
 		if code == exitDone || err != nil || len(after) != limit || !strings.HasPrefix(string(after), string(before)) {
-			t.Fatalf("with room for %d bytes: exit code %d, %v\n%s", room, code, err, after)
+			t.Fatalf("with room for %d bytes: got exit code %d and read error %v, want a failure that keeps the earlier content:\n%s", room, code, err, after)
 		}
 		addKey(t, keys, "name", "read")
 		run(t, "", "key", "--keys", keys, "before", "read").expect(t, exitUsage, "", "already has a key named before")

@@ -11,28 +11,29 @@ import (
 	"leasehold/client"
 )
 
-// Of a file that has no end no more is read than it may have.
-func TestRun_EndlessFiles(t *testing.T) {
+// Commands read a file only up to a size limit, so /dev/zero does not exhaust the memory.
+func TestRun_EndlessFile_IsAUsageError(t *testing.T) {
 	for _, line := range []string{
 		"list --key-file /dev/zero",
 		"list --ca /dev/zero",
 		"fault --schedule /dev/zero",
 		"key --keys /dev/zero nightly read",
 	} {
-		if r := run(t, dead(t), strings.Fields(line)...); r.code != exitUsage {
-			t.Errorf("%s: exit code %d, %q", line, r.code, r.stderr)
+		if r := run(t, unusedAddress(t), strings.Fields(line)...); r.code != exitUsage {
+			t.Errorf("%s: got exit code %d and stderr %q, want a usage error", line, r.code, r.stderr)
 		}
 	}
 }
 
-// A certificate gets no files that are those of others, and no host that is none.
-func TestCert_Refusals(t *testing.T) {
-	folder := filepath.Join(t.TempDir(), "certs")
+// The files of the hosts "ca" and "n1-key" would collide with the files of the CA and of n1. "a b"
+// is not a host name.
+func TestCert_RefusesInvalidHosts(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "certs")
 	for _, host := range []string{"ca", "n1-key", "a b"} {
-		run(t, "", "cert", "--out", folder, host).expect(t, exitUsage, "", host)
+		run(t, "", "cert", "--out", dir, host).expect(t, exitUsage, "", host)
 	}
-	if _, err := os.Stat(folder); err == nil {
-		t.Error("the folder was made")
+	if _, err := os.Stat(dir); err == nil {
+		t.Error("the output directory was created, although every host was refused")
 	}
 }
 
@@ -56,13 +57,13 @@ func TestReadKey_TreatsFileAndVariableAlike(t *testing.T) {
 			got, err := readKey(t.Context(), "--key-file", name, func(string) string { return text })
 			switch {
 			case wantErr == "" && (err != nil || got != key):
-				t.Errorf("%q in %s: got %q, %v", text, source, got, err)
+				t.Errorf("%q in %s: got %q, %v, want %q", text, source, got, err, key)
 			case wantErr != "" && (err == nil || !strings.Contains(err.Error(), source+" "+wantErr) || strings.Contains(err.Error(), "SECRET")):
 				t.Errorf("%q in %s: got %v, want %q without the key", text, source, err, wantErr)
 			}
 		}
 	}
-	run(t, dead(t), "list", "--key-file", os.DevNull).expect(t, exitUsage, "", os.DevNull+" is empty")
+	run(t, unusedAddress(t), "list", "--key-file", os.DevNull).expect(t, exitUsage, "", os.DevNull+" is empty")
 }
 
 func TestRun_VariablesFilledFromFiles(t *testing.T) {
@@ -72,7 +73,7 @@ func TestRun_VariablesFilledFromFiles(t *testing.T) {
 	p := &program{env: func(name string) string { return "\ufeff" + values[name] + "\r\n" }}
 	cfg := client.Config{Servers: p.addresses(newAccess())}
 	if err := new(credentials).addTo(t.Context(), &cfg, p.env); err != nil || cfg.Servers[0] != "n1:8001" || cfg.Key != "a.b" || cfg.TLS == nil {
-		t.Errorf("got %+v, %v", cfg, err)
+		t.Errorf("got the configuration %+v and error %v, want the values without byte-order mark and line ending", cfg, err)
 	}
 	run(t, "\xff\xfe1", "list").expect(t, exitUsage, "", serversVariable+" is encoded in UTF-16")
 }
@@ -82,7 +83,7 @@ func TestCert_ReportsTheExpiryOfItsCA(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		if r := run(t, "", "cert", "--out", dir, "n1"); r.code != exitDone || r.stderr != "" {
-			t.Fatalf("with a new CA: %+v", r)
+			t.Fatalf("with a new CA, cert returned %+v, want success without a warning", r)
 		}
 		time.Sleep(9*year + time.Hour)
 		run(t, "", "cert", "--out", dir, "n1").expect(t, exitDone, "n1.pem", "is valid for less than a year")

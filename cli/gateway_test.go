@@ -14,7 +14,7 @@ import (
 func serveGateway(t *testing.T, flags ...string) *server {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &server{address: dead(t), cancel: cancel, ended: make(chan struct{})}
+	s := &server{address: unusedAddress(t), cancel: cancel, ended: make(chan struct{})}
 	args := append([]string{"leasehold", "gateway", "--bind", s.address}, flags...)
 	go func() {
 		defer close(s.ended)
@@ -35,13 +35,13 @@ func TestGatewayCommand_RefusesInvalidFlags(t *testing.T) {
 		"--server n1":                        "is a node ID",
 		"--server 127.0.0.1:8001/v1/acquire": "more than a host and a port",
 	} {
-		t.Run(line, func(t *testing.T) { expectLine(t, dead(t), "gateway "+line, exitUsage, "", want) })
+		t.Run(line, func(t *testing.T) { expectLine(t, unusedAddress(t), "gateway "+line, exitUsage, "", want) })
 	}
 }
 
 func TestGatewayCommand_FailsIfItsPortIsTaken(t *testing.T) {
-	first := serveGateway(t, "--server", dead(t))
-	run(t, dead(t), "gateway", "--bind", first.address).expect(t, 1, "", "choose another address with --bind")
+	first := serveGateway(t, "--server", unusedAddress(t))
+	run(t, unusedAddress(t), "gateway", "--bind", first.address).expect(t, 1, "", "choose another address with --bind")
 }
 
 func TestGatewayCommand_VerifiesTheCertificatesOfTheNodes(t *testing.T) {
@@ -51,7 +51,7 @@ func TestGatewayCommand_VerifiesTheCertificatesOfTheNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	node := begin(t, filepath.Join(t.TempDir(), "data"), dead(t), "--tls-ca", filepath.Join(own, "ca.pem"),
+	node := startAsync(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), "--tls-ca", filepath.Join(own, "ca.pem"),
 		"--tls-cert", filepath.Join(own, "127.0.0.1.pem"), "--tls-key", filepath.Join(own, "127.0.0.1-key.pem"))
 
 	trusting := serveGateway(t, "--server", node.address, "--ca", filepath.Join(own, "ca.pem"))

@@ -9,14 +9,14 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A stale answer is labelled as one.
+// The output of a stale read shows how far the node may be behind.
 func TestRun_Get_Stale_SaysHowOld(t *testing.T) {
 	t.Parallel()
-	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
+	server := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/leases/a" && r.URL.RawQuery != "consistency=stale" {
-			t.Errorf("query %q", r.URL.RawQuery)
+			t.Errorf("the query is %q, want consistency=stale", r.URL.RawQuery)
 		}
-		answer(w, 200, wire.Lease{Name: "a", State: "free", StaleRead: &wire.StaleRead{
+		respond(w, 200, wire.Lease{Name: "a", State: "free", StaleRead: &wire.StaleRead{
 			Stale: true, AppliedIndex: 40, Leader: &wire.Node{ID: "n2"}, LastContactMillis: new(int64(65_000)),
 		}})
 	})
@@ -24,8 +24,8 @@ func TestRun_Get_Stale_SaysHowOld(t *testing.T) {
 	run(t, server, "get", "a", "--stale", "--json").expect(t, exitDone, `"stale":true`, "")
 }
 
-// A cooling lease shows when it opens again, who waits and how its last grant
-// ended, in get and in list.
+// A lease is "cooling" during its lock delay. Both get and list show when it can be acquired again,
+// how many clients wait for it, and how its last grant ended.
 func TestRun_CoolingLease(t *testing.T) {
 	t.Parallel()
 	at := func(ago time.Duration) string { return time.Now().Add(-ago).Format(time.RFC3339Nano) }
@@ -37,14 +37,14 @@ func TestRun_CoolingLease(t *testing.T) {
 		Name: "jobs/b", State: "held", Holder: "g", Token: 30, TTLMillis: 10_000, LockDelayMillis: 5000, RemainingMillis: new(int64(7000)), Waiters: 1,
 		GrantedAt: at(150 * time.Minute), Last: &wire.Last{Token: 20, Holder: "f", How: "expired", Index: 25, At: at(25*time.Hour + time.Minute)},
 	}
-	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
+	server := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/v1/leases":
-			answer(w, 200, wire.Leases{Leases: []wire.Lease{cooling, held}, Index: 40})
+			respond(w, 200, wire.Leases{Leases: []wire.Lease{cooling, held}, Index: 40})
 		case "/v1/leases/jobs/a":
-			answer(w, 200, cooling)
+			respond(w, 200, cooling)
 		default:
-			answer(w, 200, held)
+			respond(w, 200, held)
 		}
 	})
 	run(t, server, "get", "jobs/a").expect(t, exitDone,
@@ -62,7 +62,8 @@ func TestRun_CoolingLease(t *testing.T) {
 			t.Errorf("line %d is\n%s, want\n%s", i, lines[i], want)
 		}
 	}
-	// A follower does not know the time left, and an old server not how it ended.
+	// A follower does not report the remaining time, and an older server does not report how the
+	// last grant ended.
 	cooling.RemainingMillis = nil
 	cooling.Last = &wire.Last{Token: 12, Index: 18, At: at(150 * time.Minute)}
 	run(t, server, "get", "jobs/a").expect(t, exitDone, "reopens  in ?: a", "")

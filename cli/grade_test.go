@@ -72,7 +72,7 @@ func TestGrade_PrintsLabsAndTotals(t *testing.T) {
 	}
 	if len(all.Students) != 2 || all.Students[0].Passed != 1 || all.Students[0].Guessed != 1 || all.Students[0].Asked != 2 ||
 		len(all.Students[0].Results) != 3 || all.Students[1].Results[0].Evidence["stale writes"] != 2 {
-		t.Errorf("got %+v", all)
+		t.Errorf("grade --json printed %+v, want the same results for alice and bob as in the table", all)
 	}
 }
 
@@ -83,7 +83,7 @@ func gradeAsCSV(t *testing.T, code int, args ...string) (rows [][]string, stderr
 	rows, err := csv.NewReader(strings.NewReader(r.stdout)).ReadAll()
 	const header = "student,labs_completed,predictions_right,predictions_made,exercise_1,exercise_2,exercise_3,exercise_4,total,exercises_verified,problems,exercise_5"
 	if err != nil || r.code != code || len(rows) == 0 || strings.Join(rows[0], ",") != header {
-		t.Fatalf("got %+v (%v)", r, err)
+		t.Fatalf("grade --csv returned %+v (CSV error %v), want exit code %d and the header %s", r, err, code, header)
 	}
 	return rows[1:], r.stderr
 }
@@ -120,7 +120,7 @@ func TestGrade_GradesEverySubmissionOfAClass(t *testing.T) {
 	}
 	rows, stderr := gradeAsCSV(t, 1, append(dirs, filepath.Join(t.TempDir(), "nobody"))...)
 	if len(rows) != len(class)+1 || !strings.Contains(stderr, "leasehold: nobody: ") {
-		t.Fatalf("got %q and %s", rows, stderr)
+		t.Fatalf("got the rows %q and stderr %q, want a row per directory and an error for the missing directory", rows, stderr)
 	}
 	for i, s := range class {
 		row := rows[i]
@@ -135,13 +135,13 @@ func TestGrade_ShowsNoScoreForAnInconclusiveResult(t *testing.T) {
 	const result = `{"exercise":"1-fenced-store","verdict":"inconclusive","reason":"a stall","stages_passed":null,"stages":6}`
 	dir := results(t, "alice", map[string]string{"exercises/a.json": result})
 	if rows, stderr := gradeAsCSV(t, 1, dir); rows[0][totalColumn-4] != "" || !strings.Contains(stderr, "must be repeated: a stall") {
-		t.Errorf("got %q and %q", rows, stderr)
+		t.Errorf("got the rows %q and stderr %q, want no score and a request to repeat the check", rows, stderr)
 	}
 	if table := run(t, "", "grade", dir).stdout; !strings.Contains(table, "inconclusive") || strings.Contains(table, "of 25") {
-		t.Errorf("got:\n%s", table)
+		t.Errorf("the table must show inconclusive instead of a score:\n%s", table)
 	}
 	if text := strings.ReplaceAll(run(t, "", "grade", "--json", dir).stdout, " ", ""); !strings.Contains(text, `"points":null`) || !strings.Contains(text, `"stages_passed":null`) {
-		t.Errorf("got:\n%s", text)
+		t.Errorf("points and stages_passed must be null in the JSON:\n%s", text)
 	}
 }
 
@@ -160,12 +160,12 @@ func TestGrade_TextStaysTextInASpreadsheet(t *testing.T) {
 func TestGrade_RunIgnoresSubmittedResults(t *testing.T) {
 	cheater := results(t, "cheater", map[string]string{"exercises/a.json": storeResult(6), "exercises/1-fenced-store/go/main.go": "not Go"})
 	if rows, _ := gradeAsCSV(t, 0, cheater); !slices.Equal(rows[0][totalColumn:], []string{"25", "false", "", "0"}) {
-		t.Errorf("without --run: got %q", rows[0])
+		t.Errorf("without --run: got %q, want the submitted 25 points, unverified", rows[0])
 	}
 	rows, stderr := gradeAsCSV(t, 1, "--run", cheater)
 	const problems = "exercises/1-fenced-store/go: Your code does not compile. | 1-fenced-store: the submitted result claims 25 points, but the code earns 0"
 	if !slices.Equal(rows[0][totalColumn:], []string{"0", "true", problems, "0"}) || !strings.Contains(stderr, "executes the students' code") {
-		t.Errorf("with --run: got %q and %q", rows[0], stderr)
+		t.Errorf("with --run: got %q and stderr %q, want 0 verified points and a warning", rows[0], stderr)
 	}
 }
 

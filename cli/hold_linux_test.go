@@ -23,10 +23,10 @@ import (
 	"leasehold/timeline"
 )
 
-// holdProcess is a hold --json in a process of its own.
+// holdProcess is a process that runs "leasehold hold --json".
 type holdProcess struct {
 	*process
-	file string // for leasehold timeline, with the lines that were read
+	file string // a copy of the lines read so far, as input for "leasehold timeline"
 }
 
 func startHolder(t *testing.T, s *server, args ...string) *holdProcess {
@@ -35,8 +35,8 @@ func startHolder(t *testing.T, s *server, args ...string) *holdProcess {
 	return &holdProcess{p, filepath.Join(t.TempDir(), "hold.jsonl")}
 }
 
-// told reads the next line.
-func (p *holdProcess) told(t *testing.T) (l timeline.Line) {
+// nextEvent reads and decodes the next line of output, and appends the line to p.file.
+func (p *holdProcess) nextEvent(t *testing.T) (l timeline.Line) {
 	t.Helper()
 	line := p.line(t)
 	f, err := os.OpenFile(p.file, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o666)
@@ -46,42 +46,42 @@ func (p *holdProcess) told(t *testing.T) (l timeline.Line) {
 	defer f.Close()
 	fmt.Fprintln(f, line)
 	if err := json.Unmarshal([]byte(line), &l); err != nil {
-		t.Fatalf("%q: %v", line, err)
+		t.Fatalf("decode the line %q: %v", line, err)
 	}
 	return l
 }
 
-// until reads lines up to the first one about an event.
+// until skips lines until it reads the given event, and returns that line.
 func (p *holdProcess) until(t *testing.T, event string) timeline.Line {
 	t.Helper()
 	for {
-		if l := p.told(t); l.Event == event {
+		if l := p.nextEvent(t); l.Event == event {
 			return l
 		}
 	}
 }
 
-// A worker that is stopped in the middle of its work, for longer than its TTL, always
-// sends its write when it wakes up, and only then notices that it has lost the lease.
-// With its token the write is refused; without, it undoes what its successor wrote.
-func TestHold_LateWrite(t *testing.T) {
+// A holder is paused between its read and its write, for longer than its TTL. When it resumes, it
+// sends the write before it notices that it has lost the lease. With a fencing token, the write is
+// refused. Without a token, the write overwrites the updates of the next holder.
+func TestHold_LateWriteIsRefusedOnlyWithFencing(t *testing.T) {
 	t.Parallel()
 	for name, flags := range map[string][]string{"fenced": nil, "unfenced": {"--unfenced"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := alone(t)
+			s := startSingleNode(t)
 			startCounter := func(name string, more ...string) *holdProcess {
 				args := append([]string{"--holder", name, "--count", "n", "a"}, more...)
 				return startHolder(t, s, append(args, flags...)...)
 			}
 			a := startCounter("a", "--ttl", "1s", "--work", "2s")
-			grant := a.told(t)
+			grant := a.nextEvent(t)
 			if grant.Event != timeline.Held || grant.Token == 0 || grant.Token != s.lease(t, "a").Token {
-				t.Errorf("it begins with %+v", grant)
+				t.Errorf("the first event is %+v, want a held event with the token of the lease", grant)
 			}
 			a.until(t, timeline.Read)
 			a.signal(t, syscall.SIGSTOP)
-			longEnough := time.After(hold.MinPause + 200*time.Millisecond) // to be noticed
+			longEnough := time.After(hold.MinPause + 200*time.Millisecond) // hold does not report a shorter pause
 
 			b := startCounter("b", "--work", "1ms", "--wait", "1m")
 			successor := b.until(t, timeline.Held)
@@ -90,57 +90,57 @@ func TestHold_LateWrite(t *testing.T) {
 			}
 			b.signal(t, syscall.SIGTERM)
 			if code := b.code(t); code != 128+int(syscall.SIGTERM) {
-				t.Errorf("the successor exits with %d", code)
+				t.Errorf("the successor exited with %d after SIGTERM, want 143", code)
 			}
 			end := b.until(t, timeline.Released)
 			if *end.BeliefMillis != end.ClockMillis-successor.ClockMillis {
-				t.Errorf("the successor believed from %+v to %+v", successor, end)
+				t.Errorf("the successor's BeliefMillis is not the time from %+v to %+v", successor, end)
 			}
 
 			<-longEnough
 			a.signal(t, syscall.SIGCONT)
-			woke := a.told(t)
-			write := a.told(t)
-			for write.Event == timeline.Woke { // a busy machine makes it stand still again
-				write = a.told(t)
+			woke := a.nextEvent(t)
+			write := a.nextEvent(t)
+			for write.Event == timeline.Woke { // a busy machine can cause further pauses
+				write = a.nextEvent(t)
 			}
-			lost := a.told(t)
+			lost := a.nextEvent(t)
 			if woke.Event != timeline.Woke || woke.PauseMillis < hold.MinPause.Milliseconds() || lost.Event != timeline.Lost || lost.Why == "" {
-				t.Errorf("it wakes with %+v and ends with %+v", woke, lost)
+				t.Errorf("got the events %+v and %+v, want a reported pause and then a loss with a reason", woke, lost)
 			}
 			if code := a.code(t); code != exitLost {
-				t.Errorf("exit code %d", code)
+				t.Errorf("exit code %d, want %d", code, exitLost)
 			}
 			if rest := a.allGone(t, soon()); rest != "" {
-				t.Errorf("there is more: %q", rest)
+				t.Errorf("unexpected output after the last event: %q", rest)
 			}
 			if successor.ClockMillis >= lost.ClockMillis || successor.Token <= grant.Token {
-				t.Errorf("they did not believe in the lease at the same time: %+v, %+v", successor, lost)
+				t.Errorf("the successor's grant %+v must have a higher token and precede the first holder's loss %+v", successor, lost)
 			}
 
 			reg := s.register(t, "n")
-			want, left := timeline.Refused, strconv.FormatUint(reg.Accepted, 10)
+			want, wantValue := timeline.Refused, strconv.FormatUint(reg.Accepted, 10)
 			if flags != nil {
-				want, left = timeline.Wrote, "1"
+				want, wantValue = timeline.Wrote, "1"
 			}
 			if write.Event != want || write.Value != "1" || *write.Fenced != (flags == nil) {
-				t.Errorf("its late write is %+v, want it %s", write, want)
+				t.Errorf("the late write is %+v, want the event %s", write, want)
 			}
-			if reg.Value != left || reg.Accepted < 3 {
-				t.Errorf("the register holds %s after %d accepted writes, want %s", reg.Value, reg.Accepted, left)
+			if reg.Value != wantValue || reg.Accepted < 3 {
+				t.Errorf("the register holds %s after %d accepted writes, want %s", reg.Value, reg.Accepted, wantValue)
 			}
 
-			lacking := uint64(0)
+			wantLost := uint64(0)
 			if flags != nil {
-				lacking = reg.Accepted - 1
+				wantLost = reg.Accepted - 1
 			}
 			r := run(t, s.address, "timeline", "--json", b.file, a.file)
 			var story timeline.Story
 			if err := json.Unmarshal([]byte(r.stdout), &story); err != nil || r.code != exitDone {
-				t.Fatalf("exit code %d, %v\n%s", r.code, err, r.stderr)
+				t.Fatalf("timeline: got exit code %d and JSON error %v, want success:\n%s", r.code, err, r.stderr)
 			}
-			if story.OverlapMillis != *end.BeliefMillis || uint64(story.LostUpdates) != lacking {
-				t.Errorf("belief overlap %d ms, want %d; %d updates lost, want %d", story.OverlapMillis, *end.BeliefMillis, story.LostUpdates, lacking)
+			if story.OverlapMillis != *end.BeliefMillis || uint64(story.LostUpdates) != wantLost {
+				t.Errorf("belief overlap %d ms, want %d; %d updates lost, want %d", story.OverlapMillis, *end.BeliefMillis, story.LostUpdates, wantLost)
 			}
 		})
 	}
@@ -155,14 +155,14 @@ func (s *server) register(t *testing.T, name string) wire.Register {
 	return reg
 }
 
-// However a hold ends, its last line says so and its exit code too. What could be
-// given back is free.
-func TestHold_Ends(t *testing.T) {
+// For each way in which hold can end, its last event and its exit code give the reason. Hold
+// releases the lease unless it has lost it.
+func TestHold_ReportsHowItEnded(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
 	}
-	s := alone(t)
+	s := startSingleNode(t)
 	ended := func(p *holdProcess, event string, code int) timeline.Line {
 		t.Helper()
 		l := p.until(t, event)
@@ -170,7 +170,7 @@ func TestHold_Ends(t *testing.T) {
 			t.Errorf("exit code %d, want %d, after %+v", got, code, l)
 		}
 		if rest := p.allGone(t, soon()); rest != "" {
-			t.Errorf("there is more: %q", rest)
+			t.Errorf("unexpected output after the last event: %q", rest)
 		}
 		return l
 	}
@@ -181,7 +181,7 @@ func TestHold_Ends(t *testing.T) {
 	}
 
 	if l := ended(startHold("--for", "300ms"), timeline.Released, exitDone); *l.BeliefMillis < 300 || *l.BeliefMillis > 10_000 {
-		t.Errorf("it was held for %d ms", *l.BeliefMillis)
+		t.Errorf("with --for 300ms the lease was held for %d ms", *l.BeliefMillis)
 	}
 	s.wasReleased(t, "a")
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
@@ -196,14 +196,14 @@ func TestHold_Ends(t *testing.T) {
 	p := startHold("--ttl", "3s")
 	s.revoke(t, "a")
 	if l := ended(p, timeline.Lost, exitLost); l.How != "revoked" || l.Index == 0 {
-		t.Errorf("of the revocation it says %+v", l)
+		t.Errorf("after the revoke the event is %+v, want the cause revoked and an index", l)
 	}
-	// The write is the first to tell.
+	// With a long TTL no renewal is due, so hold learns of the revoke from its refused write.
 	p = startHold("--count", "n", "--work", "1s", "--ttl", "1h")
 	p.until(t, timeline.Read)
 	s.revoke(t, "a")
-	if l := p.told(t); l.Event != timeline.Refused || l.How != "revoked" {
-		t.Errorf("of the write it says %+v", l)
+	if l := p.nextEvent(t); l.Event != timeline.Refused || l.How != "revoked" {
+		t.Errorf("the event of the write is %+v, want it refused because of the revoke", l)
 	}
 	ended(p, timeline.Lost, exitLost)
 
@@ -221,10 +221,11 @@ func (s *server) revoke(t *testing.T, name string) {
 	}
 }
 
-// What it cannot count on, and what the command line cannot mean.
-func TestHold_Refuses(t *testing.T) {
+// Hold fails if the register is not a number, the lease is held, the command line is invalid, or no
+// server responds.
+func TestHold_ReportsErrors(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	s.acquire(t, "taken")
 	run(t, s.address, "register", "put", "text", "one").expect(t, exitDone, "", "")
 	for _, tt := range []struct {
@@ -241,28 +242,28 @@ func TestHold_Refuses(t *testing.T) {
 		{"a --count b//c", exitUsage, "--count: "},
 		{"a --for 0s", exitUsage, "greater than 0"},
 		{"a --holder=", exitUsage, "holder"},
-		{"a --server " + dead(t) + " --timeout 100ms", exitUnavailable, ""},
+		{"a --server " + unusedAddress(t) + " --timeout 100ms", exitUnavailable, ""},
 	} {
 		run(t, s.address, slices.Concat([]string{"hold"}, strings.Fields(tt.line))...).expect(t, tt.code, "", tt.stderr)
 	}
 	s.wasReleased(t, "a")
 }
 
-// A holder that is stopped while its write is under way tells of it late: with the time at which
-// it was sent, and the index at which it landed.
-func TestHold_WriteToldLate(t *testing.T) {
+// A holder that is paused while its write is in flight reports the write late. The report must
+// include when the write was sent, and the log index at which it was applied.
+func TestHold_PausedDuringAWrite_ReportsWhenItWasSent(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.address})
 	processes := make(chan *holdProcess, 1)
 	var writes atomic.Int32
-	proxy := handle(t, func(w http.ResponseWriter, r *http.Request) {
+	proxy := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPut {
 			node.ServeHTTP(w, r)
 			return
 		}
 		if writes.Add(1) > 1 {
-			_, _ = io.Copy(io.Discard, r.Body) // or the server does not notice that the client is gone
+			_, _ = io.Copy(io.Discard, r.Body) // otherwise the server does not notice the disconnect
 			<-r.Context().Done()
 			return
 		}
@@ -278,9 +279,9 @@ func TestHold_WriteToldLate(t *testing.T) {
 	processes <- h
 	wrote := h.until(t, timeline.Wrote)
 	if took := wrote.ClockMillis - wrote.SentMillis; took < hold.MinPause.Milliseconds() || wrote.Index != s.register(t, "n").Writes[0].Index {
-		t.Errorf("it was sent %d ms before it was told of: %+v", took, wrote)
+		t.Errorf("the write was reported %d ms after it was sent, want at least the pause and the register's index: %+v", took, wrote)
 	}
 	if text, want := wrote.Sentence(), fmt.Sprintf("accepted at index %d (sent ", wrote.Index); !strings.Contains(text, want) {
-		t.Errorf("people read %q, want %q in it", text, want)
+		t.Errorf("the text form is %q, want it to contain %q", text, want)
 	}
 }

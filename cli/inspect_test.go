@@ -11,8 +11,8 @@ import (
 	"leasehold/lease"
 )
 
-// inspect decodes a folder both ways, and fails the test unless that changes
-// nothing on it.
+// inspect runs "leasehold inspect" on a data directory, with and without --json. It fails the test
+// if the two runs disagree, print a stack trace, or change the directory.
 func inspect(t *testing.T, path string, flags ...string) (text result, in inspection) {
 	t.Helper()
 	before := contents(t, path)
@@ -25,7 +25,7 @@ func inspect(t *testing.T, path string, flags ...string) (text result, in inspec
 	}
 	if asJSON.code == exitDone {
 		if err := json.Unmarshal([]byte(asJSON.stdout), &in); err != nil {
-			t.Errorf("%v in %q", err, asJSON.stdout)
+			t.Errorf("decode the JSON output: %v in %q", err, asJSON.stdout)
 		}
 	}
 	for _, word := range []string{"panic", "goroutine ", ".go:"} {
@@ -36,10 +36,9 @@ func inspect(t *testing.T, path string, flags ...string) (text result, in inspec
 	return text, in
 }
 
-// A stopped node's folder shows whose it is, and each entry of its log.
-func TestInspect_Stopped(t *testing.T) {
+func TestInspect_StoppedNode_ShowsIdentityAndLog(t *testing.T) {
 	t.Parallel()
-	u := useOnce(t, 2)
+	u := newUsedDir(t, 2)
 	text, in := inspect(t, u.path)
 	for _, want := range []string{
 		"node     n1 at " + u.address + "\n", "cluster  " + u.grants[0].ClusterID + "\n",
@@ -49,41 +48,40 @@ func TestInspect_Stopped(t *testing.T) {
 		text.expect(t, exitDone, want, "")
 	}
 	if in.ID != "n1" || !in.Formed || in.InUse || in.Term < 2 || in.Founders["n1"] != in.Incarnation || len(in.Log.Entries) != int(in.Log.Last) || len(in.Snapshots) != 0 {
-		t.Errorf("%+v", in)
+		t.Errorf("got %+v, want the stopped node n1 with its whole log and no snapshot", in)
 	}
 	for _, g := range u.grants {
 		e := in.Log.Entries[g.Token-in.Log.First]
 		if e.Index != g.Token || e.Kind != "acquire" || e.Name != g.Name || e.RequestID != g.RequestID {
-			t.Errorf("entry %d is %+v", g.Token, e)
+			t.Errorf("entry %d is %+v, want the acquire of %+v", g.Token, e, g)
 		}
 	}
 	_, page := inspect(t, u.path, "--from", number(in.Log.Last), "--limit", "1")
 	if len(page.Log.Entries) != 1 || page.Log.Entries[0].Index != in.Log.Last {
-		t.Errorf("the last entry alone is %+v", page.Log.Entries)
+		t.Errorf("--from LAST --limit 1 shows %+v, want only the last entry", page.Log.Entries)
 	}
-	// It is the folder that it was.
+	// A node can still start on the inspected directory.
 	u.serves(t, u.path)
 }
 
-// The log of a running node comes from the node.
-func TestInspect_Running(t *testing.T) {
+func TestInspect_RunningNode_ReadsTheLogFromTheNode(t *testing.T) {
 	t.Parallel()
-	path, address := filepath.Join(t.TempDir(), "data"), dead(t)
+	path, address := filepath.Join(t.TempDir(), "data"), unusedAddress(t)
 	s := start(t, path, address)
 	g := s.acquire(t, "jobs/a")
 	text, in := inspect(t, path)
 	text.expect(t, exitDone, "read from the running node\n", "")
 	if !in.InUse || in.Log.Last < g.Token {
-		t.Errorf("%+v", in)
+		t.Errorf("got %+v, want a directory in use whose log includes entry %d", in, g.Token)
 	}
-	s.holds(t, g)
+	s.expectGrants(t, g)
 	s.stop(t)
 }
 
 func TestInspect_RunningNodeWithLargeEntries(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "data")
-	s := start(t, path, dead(t))
+	s := start(t, path, unusedAddress(t))
 	g, api, value := s.acquire(t, "jobs/a"), s.api(t), strings.Repeat(`"`, lease.MaxValueLen)
 	for range 140 {
 		if _, err := api.Renew(t.Context(), wire.RenewRequest{Name: g.Name, Holder: g.Holder, Token: g.Token, Value: &value}); err != nil {
@@ -96,14 +94,14 @@ func TestInspect_RunningNodeWithLargeEntries(t *testing.T) {
 	s.stop(t)
 }
 
-// Snapshots are shown with their leases, newest first; a damaged one is called
-// so, and does not keep the rest from being shown.
+// Inspect lists the snapshots with their leases, newest first. It marks a damaged snapshot, and
+// still shows the other snapshot and the log.
 func TestInspect_Snapshots(t *testing.T) {
 	t.Parallel()
-	u := useWithSnapshots(t)
+	u := newUsedDirWithSnapshots(t)
 	_, in := inspect(t, u.path)
 	if len(in.Snapshots) != 2 || in.Snapshots[0].Index <= in.Snapshots[1].Index {
-		t.Fatalf("%+v", in.Snapshots)
+		t.Fatalf("got the snapshots %+v, want two, newest first", in.Snapshots)
 	}
 	granted := map[string]uint64{}
 	for _, g := range u.grants {
@@ -111,7 +109,7 @@ func TestInspect_Snapshots(t *testing.T) {
 	}
 	for _, s := range in.Snapshots {
 		if len(s.Leases) == 0 && s.Index >= u.grants[0].Token || s.StateHash == "" || s.Damage != "" {
-			t.Errorf("%+v", s)
+			t.Errorf("got the snapshot %+v, want an undamaged snapshot with leases and a state hash", s)
 		}
 		for _, l := range s.Leases {
 			if granted[l.Name] != l.Token {
@@ -137,25 +135,25 @@ func TestInspect_Snapshots(t *testing.T) {
 			text, in := inspect(t, path)
 			newest := filepath.Base(snapshotsIn(t, u.path)[1])
 			text.expect(t, exitDone, filepath.Join("snapshots", newest)+"  DAMAGED: ", "")
-			var damaged, whole int
+			var damaged, intact int
 			for _, s := range in.Snapshots {
 				if s.Damage == "" {
-					whole++
+					intact++
 				} else if damaged++; !strings.Contains(s.Damage, tt.damage) || filepath.Base(s.Path) != newest {
-					t.Errorf("%s is called %q, want %q", s.Path, s.Damage, tt.damage)
+					t.Errorf("%s has the damage %q, want %q in the newest snapshot only", s.Path, s.Damage, tt.damage)
 				}
 			}
-			if damaged != 1 || whole != 1 || in.Log.Last == 0 {
-				t.Errorf("%d are damaged and %d whole: %+v", damaged, whole, in)
+			if damaged != 1 || intact != 1 || in.Log.Last == 0 {
+				t.Errorf("got %d damaged and %d intact snapshots, want one of each and a log: %+v", damaged, intact, in)
 			}
 		})
 	}
 }
 
-// A damaged log is refused by name.
+// For a damaged log, inspect prints a one-line error that names the damaged file.
 func TestInspect_DamagedLog(t *testing.T) {
 	t.Parallel()
-	u := useOnce(t, 40, inDatabase...)
+	u := newUsedDir(t, 40, inDatabase...)
 	for _, d := range damagedLogs {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
@@ -164,20 +162,20 @@ func TestInspect_DamagedLog(t *testing.T) {
 			text, _ := inspect(t, path)
 			text.expect(t, exitError, "", "leasehold: data directory "+path+": "+d.want)
 			if strings.Count(text.stderr, "\n") != 1 {
-				t.Errorf("it says more than one line:\n%s", text.stderr)
+				t.Errorf("stderr is not exactly one line:\n%s", text.stderr)
 			}
 		})
 	}
 }
 
-// What is not a node's folder is refused by name, and so is one that another
-// program has open.
-func TestInspect_Refuses(t *testing.T) {
+// Inspect fails if the path is not a node's data directory, or if a program other than a running
+// node has locked the directory. The error names the path.
+func TestInspect_RefusesInvalidOrLockedDirectories(t *testing.T) {
 	t.Parallel()
 	empty := t.TempDir()
 	file := filepath.Join(empty, "file")
 	absent := filepath.Join(t.TempDir(), "absent")
-	u := useOnce(t, 1)
+	u := newUsedDir(t, 1)
 	damaged := u.copy(t)
 	edit("node.json", half)(t, damaged)
 	if err := os.WriteFile(file, []byte("mine"), 0o644); err != nil {
@@ -193,7 +191,7 @@ func TestInspect_Refuses(t *testing.T) {
 		text.expect(t, exitError, "", "leasehold: "+tt.want)
 	}
 	if _, err := os.Stat(absent); err == nil {
-		t.Error("it made the folder")
+		t.Error("inspect created the missing directory")
 	}
 	s := open(t, u.path)
 	text, _ := inspect(t, u.path)
@@ -201,7 +199,8 @@ func TestInspect_Refuses(t *testing.T) {
 	text.expect(t, exitUnavailable, "", "data directory "+u.path+" is in use, and requesting the log from its node failed: unreachable: "+u.address)
 }
 
-// A log entry shows all its fields, also a value that looks like no value.
+// The details of a log entry show each field that is set. A value of "0" counts as set, and a line
+// break is quoted.
 func TestEntryDetails(t *testing.T) {
 	for _, tt := range []struct {
 		entry wire.LogEntry

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// addKey draws a key by the command line, and gives a file with it.
+// addKey adds an API key to the key file with "leasehold key". It returns the new key, and a file
+// that contains it.
 func addKey(t *testing.T, keys string, line ...string) (file, secret string) {
 	t.Helper()
 	r := run(t, "", append([]string{"key", "--keys", keys}, line...)...)
@@ -19,13 +20,14 @@ func addKey(t *testing.T, keys string, line ...string) (file, secret string) {
 	return file, strings.TrimSpace(r.stdout)
 }
 
-// A node with a file of keys serves whoever has one of them, and writes none into its log.
-func TestKeys(t *testing.T) {
+// A node with a key file requires a key with sufficient permissions. Its log names the key of an
+// admin request, but never contains the secret.
+func TestKeys_AreEnforcedAndNeverLogged(t *testing.T) {
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
 	nightly, secret := addKey(t, keys, "nightly", "write", "jobs/")
 	ops, _ := addKey(t, keys, "ops", "admin")
-	s := start(t, filepath.Join(t.TempDir(), "data"), dead(t), "--keys", keys, "--log-level", "trace")
+	s := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), "--keys", keys, "--log-level", "trace")
 	for _, tt := range []struct {
 		line           string
 		code           int
@@ -48,7 +50,7 @@ func TestKeys(t *testing.T) {
 	}
 	_, random, _ := strings.Cut(secret, ".")
 	if log := s.stderr.String(); strings.Contains(log, random) || !strings.Contains(log, "admin: call=revoke key=ops from=127.0.0.1 name=jobs/a") {
-		t.Errorf("the log of the node has a key, or no line of the revoke:\n%s", log)
+		t.Errorf("the node's log must record the revoke and must not contain the secret:\n%s", log)
 	}
 }
 
@@ -56,10 +58,10 @@ func TestKeys_OnlyANodeWithTheSameKeysJoins(t *testing.T) {
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
 	ops, _ := addKey(t, keys, "ops", "admin")
-	n1 := start(t, filepath.Join(t.TempDir(), "data"), dead(t), "--keys", keys)
+	n1 := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), "--keys", keys)
 	join := func(id string, flags ...string) *server {
-		address := dead(t)
-		return begin(t, filepath.Join(t.TempDir(), "data"), address, append(flags, "--id", id, "--cluster", id+"="+address, "--join", n1.address)...)
+		address := unusedAddress(t)
+		return startAsync(t, filepath.Join(t.TempDir(), "data"), address, append(flags, "--id", id, "--cluster", id+"="+address, "--join", n1.address)...)
 	}
 	stranger := join("stranger")
 	stranger.until(t, "it is refused", func() bool { return strings.Contains(stranger.stderr.String(), "this cluster uses API keys") })
@@ -67,6 +69,6 @@ func TestKeys_OnlyANodeWithTheSameKeysJoins(t *testing.T) {
 	members := func() string { return run(t, n1.address, "members", "--key-file", ops).stdout }
 	n2.until(t, "it has joined", func() bool { return strings.Contains(members(), n2.address) })
 	if got := members(); strings.Contains(got, "stranger") {
-		t.Errorf("the members are:\n%s", got)
+		t.Errorf("a node without the keys became a member:\n%s", got)
 	}
 }

@@ -9,18 +9,18 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A list goes through all pages, with the prefix on each.
+// List requests every page, and sends the prefix with each request.
 func TestRun_List_ReadsAllPages(t *testing.T) {
 	t.Parallel()
 	const leases = 2500
-	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
+	server := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/leases" {
 			http.NotFound(w, r)
 			return
 		}
 		q := r.URL.Query()
 		if q.Get("prefix") != "j" || q.Get("limit") != "1000" {
-			t.Errorf("query %q", r.URL.RawQuery)
+			t.Errorf("the query is %q, want prefix=j and limit=1000", r.URL.RawQuery)
 		}
 		var from int
 		if after := q.Get("after"); after != "" {
@@ -34,7 +34,7 @@ func TestRun_List_ReadsAllPages(t *testing.T) {
 		if from+1000 < leases {
 			page.Next = fmt.Sprintf("j%04d", from+999)
 		}
-		answer(w, 200, page)
+		respond(w, 200, page)
 	})
 	r := run(t, server, "list", "--prefix", "j", "--json")
 	r.expect(t, exitDone, "", "")
@@ -45,47 +45,47 @@ func TestRun_List_ReadsAllPages(t *testing.T) {
 	if n := strings.Count(r.stdout, "\n"); n != leases+1 {
 		t.Errorf("%d lines of text, want %d and a heading", n, leases)
 	}
-	r.expect(t, exitDone, `"a\tb"`, "") // quoted, or it would upset the columns
+	r.expect(t, exitDone, `"a\tb"`, "") // an unquoted tab would break the columns
 }
 
-// writes counts them, as system calls of a program whose output is a file or a terminal.
-type writes int
+// writeCounter counts the calls of Write. Each call would be a system call if the output were a
+// file or a terminal.
+type writeCounter int
 
-func (w *writes) Write(p []byte) (int, error) {
+func (w *writeCounter) Write(p []byte) (int, error) {
 	*w++
 	return len(p), nil
 }
 
-// A page is written at once, and not cell by cell.
-func TestRun_List_WritesAPageAtOnce(t *testing.T) {
+func TestRun_List_PrintsAPageWithOneWrite(t *testing.T) {
 	t.Parallel()
 	page := wire.Leases{Leases: make([]wire.Lease, 1000)}
 	for i := range page.Leases {
 		page.Leases[i] = wire.Lease{Name: fmt.Sprint("j", i), State: "held", Token: 5}
 	}
-	server := handle(t, func(w http.ResponseWriter, _ *http.Request) { answer(w, 200, page) })
+	server := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) { respond(w, 200, page) })
 	for _, args := range [][]string{{"list"}, {"list", "--json"}} {
-		var n writes
+		var n writeCounter
 		code := Run(t.Context(), append([]string{"leasehold"}, args...), &n, t.Output(), onlyServers(server))
 		if code != exitDone || n != 1 {
-			t.Errorf("%v: exit code %d, %d writes", args, code, n)
+			t.Errorf("%v: got exit code %d and %d writes, want 0 and 1", args, code, n)
 		}
 	}
 }
 
-// A server whose pages do not lead on cannot keep the list going for ever.
-func TestRun_List_PageThatDoesNotLeadOn_IsAnError(t *testing.T) {
+// A server that always returns the same cursor must not make list loop forever.
+func TestRun_List_RepeatedPage_IsAnError(t *testing.T) {
 	t.Parallel()
-	server := handle(t, func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, 200, wire.Leases{Leases: []wire.Lease{{Name: "a"}}, Next: "a"})
+	server := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, 200, wire.Leases{Leases: []wire.Lease{{Name: "a"}}, Next: "a"})
 	})
 	run(t, server, "list").expect(t, exitError, "a", "pagination does not advance")
 }
 
-// An empty list says so to people, and is empty for programs.
+// For an empty list, the text output is a message, and the JSON output is empty.
 func TestRun_List_Empty_SaysSo(t *testing.T) {
 	t.Parallel()
-	server := handle(t, func(w http.ResponseWriter, _ *http.Request) { answer(w, 200, wire.Leases{Leases: []wire.Lease{}}) })
+	server := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) { respond(w, 200, wire.Leases{Leases: []wire.Lease{}}) })
 	run(t, server, "list").expect(t, exitDone, "no leases are held\n", "")
 	if r := run(t, server, "list", "--json"); r.stdout != "" {
 		t.Errorf("JSON of an empty list is %q, want nothing", r.stdout)

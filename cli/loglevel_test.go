@@ -2,10 +2,9 @@ package cli
 
 import "testing"
 
-// The level is that of the given nodes, for a while.
-func TestLogLevel(t *testing.T) {
+func TestLogLevel_ChangesTheLevelTemporarily(t *testing.T) {
 	t.Parallel()
-	address := alone(t).address
+	address := startSingleNode(t).address
 	run(t, address, "log-level", "--for", "1m", "debug").expect(t, exitDone, "n1: debug for 1m0s, then info\n", "")
 	run(t, address, "log-level", "--json", "info").expect(t, exitDone, `{"node":"n1","level":"info","for_ms":600000,"then":"info"}`, "")
 	run(t, address, "log-level", "loud").expect(t, exitUsage, "", "expected one log level: trace, debug, info, warn, error")

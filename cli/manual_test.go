@@ -37,7 +37,7 @@ func TestManual_CommandsExist(t *testing.T) {
 		return err
 	})
 	if err != nil || checked < 100 {
-		t.Errorf("checked %d commands: %v", checked, err)
+		t.Errorf("checked %d commands with the error %v, want at least 100 and no error", checked, err)
 	}
 }
 

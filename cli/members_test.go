@@ -9,20 +9,23 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A node that waits for the others has no members, and so no majority that could be lost.
+// A node that is still waiting for the other initial members has no member list. The command must
+// say so, and must not warn about a lost majority.
 func TestMembers_NoClusterYet(t *testing.T) {
 	t.Parallel()
-	address, other := dead(t), dead(t)
-	n1 := begin(t, filepath.Join(t.TempDir(), "data"), address, "--cluster", "n1="+address+",n2="+other)
+	address, other := unusedAddress(t), unusedAddress(t)
+	n1 := startAsync(t, filepath.Join(t.TempDir(), "data"), address, "--cluster", "n1="+address+",n2="+other)
 	n1.until(t, "it waits for n2", func() bool { return strings.Contains(n1.stderr.String(), "waiting for n2") })
 	r := run(t, address, "members")
 	r.expect(t, exitDone, "is not in a cluster yet; \"leasehold status\" shows what it is waiting for", "")
 	if strings.Contains(r.stdout, "majority") {
-		t.Errorf("it says:\n%s", r.stdout)
+		t.Errorf("members mentions a majority before the cluster has formed:\n%s", r.stdout)
 	}
 	run(t, address, "status").expect(t, exitDone, "waiting for n2", "")
 }
 
+// A member's level is the newest log format that it supports. The levels differ only during an
+// upgrade.
 func TestLevelNote_AppearsOnlyDuringAnUpgrade(t *testing.T) {
 	c := wire.Cluster{Members: []wire.Member{{Node: wire.Node{ID: "n1"}, Level: 2}, {Node: wire.Node{ID: "n2"}}}}
 	if got := levelNote(c, nil); got != "" {
@@ -30,7 +33,7 @@ func TestLevelNote_AppearsOnlyDuringAnUpgrade(t *testing.T) {
 	}
 	c.Members[1].Level = 1
 	if got := levelNote(c, nil); !strings.HasPrefix(got, "n1 has level 2, n2 has level 1; ") {
-		t.Errorf("the note is %q", got)
+		t.Errorf("the note is %q, want it to list level 2 for n1 and level 1 for n2", got)
 	}
 }
 
@@ -40,7 +43,7 @@ func TestLevelNote_AppearsUnderAnOlderLeader(t *testing.T) {
 	c := wire.Cluster{Members: []wire.Member{{Node: upgraded}, {Node: leader}, {Node: down}}}
 	nodes := []node{{Node: upgraded, status: wire.Status{Level: 2}}, {Node: leader}, {Node: down, err: errors.New("timeout")}}
 	if got := levelNote(c, nodes); !strings.HasPrefix(got, "n1 has level 2, n2 has level 1; ") {
-		t.Errorf("the note is %q", got)
+		t.Errorf("the note is %q, want it to list level 2 for n1 and level 1 for n2", got)
 	}
 }
 

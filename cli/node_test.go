@@ -26,11 +26,11 @@ import (
 	"leasehold/internal/localcluster"
 )
 
-// testTimeout is how long a test waits for a node to do something that takes it
-// well under a second, on a machine that is busy with other things.
+// testTimeout limits each wait in these tests. Most steps take well under a second, but the machine
+// may be busy.
 const testTimeout = 30 * time.Second
 
-// output is written by a node and read by a test.
+// output is a buffer that a node can write while a test reads it.
 type output struct {
 	mu sync.Mutex // guards b
 	b  bytes.Buffer
@@ -48,7 +48,7 @@ func (o *output) String() string {
 	return o.b.String()
 }
 
-// server is a node that this process runs by the command line, on a real folder
+// server is a node that runs "leasehold serve" inside the test process, with a real data directory
 // and a real port.
 type server struct {
 	data, address  string
@@ -59,9 +59,9 @@ type server struct {
 	calls          func() (*client.API, error)
 }
 
-// begin starts a node of a cluster of one. Flags come after those that every
-// start needs, and may repeat them.
-func begin(t *testing.T, data, address string, flags ...string) *server {
+// startAsync starts a single-node cluster, and does not wait until it is ready. The given flags
+// follow the default flags, so they can override them.
+func startAsync(t *testing.T, data, address string, flags ...string) *server {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &server{data: data, address: address, cancel: cancel, ended: make(chan struct{})}
@@ -87,43 +87,45 @@ func begin(t *testing.T, data, address string, flags ...string) *server {
 	return s
 }
 
-// wait waits until the node has ended, and gives its exit code.
+// wait waits until the node has exited, and returns its exit code.
 func (s *server) wait(t *testing.T) int {
 	t.Helper()
 	select {
 	case <-s.ended:
 		return s.code
 	case <-time.After(testTimeout):
-		t.Fatalf("the node goes on:\n%s", s.stderr.String())
+		t.Fatalf("the node did not exit in time:\n%s", s.stderr.String())
 		return 0
 	}
 }
 
-// stop ends the node in an orderly way, as TERM does, and wants it to exit 0.
+// stop shuts the node down gracefully, as SIGTERM does, and fails the test unless the exit code is
+// 0.
 func (s *server) stop(t *testing.T) {
 	t.Helper()
 	s.cancel()
 	if code := s.wait(t); code != exitDone {
-		t.Fatalf("exit code %d after an orderly stop:\n%s", code, s.stderr.String())
+		t.Fatalf("exit code %d after a graceful stop, want 0:\n%s", code, s.stderr.String())
 	}
 }
 
-// until waits until something is so, and gives up when the node has ended.
-func (s *server) until(t *testing.T, what string, so func() bool) {
+// until polls until the condition holds. It fails the test if the node exits first, or after
+// testTimeout.
+func (s *server) until(t *testing.T, what string, condition func() bool) {
 	t.Helper()
 	deadline := time.After(testTimeout)
-	again := time.NewTicker(10 * time.Millisecond)
-	defer again.Stop()
-	for !so() {
+	ticker := time.NewTicker(10 * time.Millisecond)
+	defer ticker.Stop()
+	for !condition() {
 		select {
-		case <-again.C:
+		case <-ticker.C:
 		case <-s.ended:
-			if so() {
+			if condition() {
 				return
 			}
 			t.Fatalf("the node ended with %d before %s:\n%s", s.code, what, s.stderr.String())
 		case <-deadline:
-			t.Fatalf("not within %v: %s\n%s", testTimeout, what, s.stderr.String())
+			t.Fatalf("timed out after %v waiting until %s:\n%s", testTimeout, what, s.stderr.String())
 		}
 	}
 }
@@ -131,28 +133,29 @@ func (s *server) until(t *testing.T, what string, so func() bool) {
 // start starts a node and waits until it serves.
 func start(t *testing.T, data, address string, flags ...string) *server {
 	t.Helper()
-	s := begin(t, data, address, flags...)
+	s := startAsync(t, data, address, flags...)
 	s.until(t, "it is ready", func() bool {
 		r, err := http.Get("http://" + address + "/readyz")
 		if err != nil {
 			return false
 		}
 		r.Body.Close()
-		// A first start ends with a note of the cluster's id; after it the node
-		// writes only what it is asked to.
+		// The last step of a first start saves the cluster ID. Wait for that step, so that the
+		// directory changes afterwards only in response to requests.
 		identity, _ := os.ReadFile(filepath.Join(data, "node.json"))
 		return r.StatusCode == http.StatusOK && bytes.Contains(identity, []byte("cluster_id"))
 	})
 	return s
 }
 
-// alone starts a node for a test.
-func alone(t *testing.T) *server {
+// startSingleNode starts a single-node cluster in a temporary directory, and waits until it is
+// ready.
+func startSingleNode(t *testing.T) *server {
 	t.Helper()
-	return start(t, filepath.Join(t.TempDir(), "data"), dead(t))
+	return start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t))
 }
 
-// acquire gets a lease that does not run out during a test.
+// acquire acquires a lease for the holder w1, with a TTL that outlasts the test.
 func (s *server) acquire(t *testing.T, name string) wire.Grant {
 	t.Helper()
 	g, err := s.api(t).Acquire(t.Context(), wire.AcquireRequest{Name: name, Holder: "w1", TTLMillis: time.Hour.Milliseconds()})
@@ -162,8 +165,8 @@ func (s *server) acquire(t *testing.T, name string) wire.Grant {
 	return g
 }
 
-// holds fails the test unless the node knows the grants as live.
-func (s *server) holds(t *testing.T, grants ...wire.Grant) {
+// expectGrants fails the test unless all the grants are live on the node.
+func (s *server) expectGrants(t *testing.T, grants ...wire.Grant) {
 	t.Helper()
 	live := make(map[string]wire.Lease)
 	for page, err := range s.api(t).LeasePages(t.Context(), client.LeasesQuery{Limit: 1000}) {
@@ -181,47 +184,48 @@ func (s *server) holds(t *testing.T, grants ...wire.Grant) {
 	}
 }
 
-// logLine is a line of a node's log, as opposed to what the command says.
+// logLine matches a line of the node's log. Other lines on stderr are error messages of the
+// command.
 var logLine = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\S+ \[`)
 
-// refused waits until the node has ended by itself, and fails the test unless it
-// exits with an error and says why in one line that contains want.
-func (s *server) refused(t *testing.T, code int, want string) {
+// expectFailure waits until the node exits by itself. It fails the test unless the node exits with
+// the code, and prints a one-line error that contains want.
+func (s *server) expectFailure(t *testing.T, code int, want string) {
 	t.Helper()
 	if got := s.wait(t); got != code {
 		t.Errorf("exit code %d, want %d", got, code)
 	}
-	s.plain(t)
-	var said []string
+	s.expectNoStackTrace(t)
+	var messages []string
 	for line := range strings.Lines(s.stderr.String()) {
 		if !logLine.MatchString(line) {
-			said = append(said, strings.TrimSuffix(line, "\n"))
+			messages = append(messages, strings.TrimSuffix(line, "\n"))
 		}
 	}
-	if code == exitUsage && len(said) == 2 && strings.HasPrefix(said[1], "see leasehold serve --help") {
-		said = said[:1]
+	if code == exitUsage && len(messages) == 2 && strings.HasPrefix(messages[1], "see leasehold serve --help") {
+		messages = messages[:1]
 	}
-	if len(said) != 1 || !strings.HasPrefix(said[0], "leasehold") || !strings.Contains(said[0], want) {
-		t.Errorf("it says %q, want one line with %q", said, want)
+	if len(messages) != 1 || !strings.HasPrefix(messages[0], "leasehold") || !strings.Contains(messages[0], want) {
+		t.Errorf("the node printed %q, want one line with %q", messages, want)
 	}
 }
 
-// plain fails the test if a reader of stderr is shown the insides of the program.
-func (s *server) plain(t *testing.T) {
+// expectNoStackTrace fails the test if stderr contains a panic or a stack trace.
+func (s *server) expectNoStackTrace(t *testing.T) {
 	t.Helper()
 	for _, word := range []string{"panic", "goroutine ", "runtime error", "unexpected fault", ".go:"} {
 		if strings.Contains(s.stderr.String(), word) {
-			t.Errorf("stderr has %q in it", word)
+			t.Errorf("stderr contains %q, want no panic or stack trace", word)
 		}
 	}
 }
 
-// folder is what is in a data folder: the bytes of each file, by its name.
-type folder map[string]string
+// dirContents maps the relative path of each file in a data directory to its content.
+type dirContents map[string]string
 
-func contents(t *testing.T, path string) folder {
+func contents(t *testing.T, path string) dirContents {
 	t.Helper()
-	all := make(folder)
+	all := make(dirContents)
 	err := filepath.WalkDir(path, func(name string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) && name == path {
 			return nil
@@ -240,26 +244,27 @@ func contents(t *testing.T, path string) folder {
 	return all
 }
 
-// unchanged fails the test unless a data folder holds what it held before.
-func (before folder) unchanged(t *testing.T, path string) {
+// unchanged fails the test unless the directory has the same files and contents as before.
+func (before dirContents) unchanged(t *testing.T, path string) {
 	t.Helper()
 	after := contents(t, path)
 	for name, data := range before {
-		if now, there := after[name]; !there {
+		if now, exists := after[name]; !exists {
 			t.Errorf("%s is gone", name)
 		} else if now != data {
-			t.Errorf("%s has changed (%d bytes, were %d)", name, len(now), len(data))
+			t.Errorf("%s has changed (%d bytes now, %d before)", name, len(now), len(data))
 		}
 	}
 	for name := range after {
-		if _, there := before[name]; !there {
+		if _, exists := before[name]; !exists {
 			t.Errorf("%s is new", name)
 		}
 	}
 }
 
-// sameState fails the test unless both folders hold the same, down to each log
-// entry. (The file of the log may differ: opening it counts a transaction.)
+// sameState fails the test unless two data directories have the same identity, number of files and
+// Raft state, including every log entry. It does not compare raft.db byte by byte, because opening
+// that file increments its transaction counter.
 func sameState(t *testing.T, got, want string) {
 	t.Helper()
 	a, b := contents(t, got), contents(t, want)
@@ -279,7 +284,7 @@ func sameState(t *testing.T, got, want string) {
 	}
 }
 
-// open opens a data folder as a node does.
+// open opens the stores of a data directory, as a node does.
 func open(t *testing.T, path string) *cluster.Stores {
 	t.Helper()
 	s, err := (&cluster.Folder{Path: path, Logger: hclog.NewNullLogger()}).Open()
@@ -289,7 +294,7 @@ func open(t *testing.T, path string) *cluster.Stores {
 	return s
 }
 
-// readState writes out what Raft has on disk.
+// readState returns the terms and the log entries of a data directory as text.
 func readState(t *testing.T, path string) string {
 	t.Helper()
 	s := open(t, path)
@@ -317,17 +322,17 @@ func readState(t *testing.T, path string) string {
 	return out.String()
 }
 
-// used is the data folder of a node that has run and was stopped.
-type used struct {
-	path    string // not to be written to; copies are made
+// usedDir is the data directory of a node that has run and was stopped.
+type usedDir struct {
+	path    string // tests that modify the directory usually work on a copy
 	address string
 	grants  []wire.Grant
 }
 
-// useOnce runs a node that makes some grants.
-func useOnce(t *testing.T, grants int, flags ...string) used {
+// newUsedDir runs a node, acquires the given number of leases, and stops the node.
+func newUsedDir(t *testing.T, grants int, flags ...string) usedDir {
 	t.Helper()
-	u := used{path: filepath.Join(t.TempDir(), "data"), address: dead(t)}
+	u := usedDir{path: filepath.Join(t.TempDir(), "data"), address: unusedAddress(t)}
 	s := start(t, u.path, u.address, flags...)
 	for i := range grants {
 		u.grants = append(u.grants, s.acquire(t, fmt.Sprintf("jobs/%d", i)))
@@ -336,14 +341,15 @@ func useOnce(t *testing.T, grants int, flags ...string) used {
 	return u
 }
 
-// withSnapshots makes snapshots often, and keeps few entries behind them, in raft.db.
+// withSnapshots are flags that make a node take snapshots often, keep few trailing log entries, and
+// store its log in raft.db.
 var withSnapshots = []string{"--snapshot-threshold", "4", "--snapshot-interval", "5ms", "--trailing-logs", "2", "--log-store", "bolt"}
 
-// useWithSnapshots is as useOnce, and leaves two snapshots and a log that begins
-// after the older one.
-func useWithSnapshots(t *testing.T) used {
+// newUsedDirWithSnapshots is like newUsedDir, but leaves two snapshots. The log is compacted so far
+// that the older snapshot is not enough to recover the state.
+func newUsedDirWithSnapshots(t *testing.T) usedDir {
 	t.Helper()
-	u := used{path: filepath.Join(t.TempDir(), "data"), address: dead(t)}
+	u := usedDir{path: filepath.Join(t.TempDir(), "data"), address: unusedAddress(t)}
 	for range 20 {
 		s := start(t, u.path, u.address, withSnapshots...)
 		for range 20 {
@@ -358,24 +364,24 @@ func useWithSnapshots(t *testing.T) used {
 			return u
 		}
 	}
-	t.Fatalf("no two snapshots after %d grants", len(u.grants))
+	t.Fatalf("the node does not have two snapshots and a compacted log after %d grants", len(u.grants))
 	return u
 }
 
-// snapshotsIn lists the finished snapshots in a data folder, oldest first.
+// snapshotsIn lists the finished snapshots in a data directory, oldest first.
 func snapshotsIn(t *testing.T, path string) []string {
 	t.Helper()
 	all, err := filepath.Glob(filepath.Join(path, "snapshots", "*[0-9]"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	made := func(name string) string { return name[strings.LastIndex(name, "-"):] } // in milliseconds
-	slices.SortFunc(all, func(a, b string) int { return cmp.Compare(made(a), made(b)) })
+	timestamp := func(name string) string { return name[strings.LastIndex(name, "-"):] } // in milliseconds
+	slices.SortFunc(all, func(a, b string) int { return cmp.Compare(timestamp(a), timestamp(b)) })
 	return all
 }
 
-// copy gives the test a folder of its own.
-func (u used) copy(t *testing.T) string {
+// copy returns the path of a new copy of the directory.
+func (u usedDir) copy(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "data")
 	if err := os.CopyFS(path, os.DirFS(u.path)); err != nil {
@@ -384,16 +390,15 @@ func (u used) copy(t *testing.T) string {
 	return path
 }
 
-// serves fails the test unless a node can be started on the folder and has every
-// grant.
-func (u used) serves(t *testing.T, path string, flags ...string) {
+// serves fails the test unless a node starts on the directory at path and has all the grants of u.
+func (u usedDir) serves(t *testing.T, path string, flags ...string) {
 	t.Helper()
 	s := start(t, path, u.address, flags...)
-	s.holds(t, u.grants...)
+	s.expectGrants(t, u.grants...)
 	s.stop(t)
 }
 
-// api returns the calls of a node.
+// api returns a client of the node.
 func (s *server) api(t *testing.T) *client.API {
 	t.Helper()
 	api, err := s.calls()
@@ -413,7 +418,8 @@ func (s *server) lease(t *testing.T, name string) wire.Lease {
 	return l
 }
 
-// wasReleased fails the test unless the lease is free and was released last.
+// wasReleased fails the test unless the lease is free, has no waiters, and its last grant ended by
+// a release.
 func (s *server) wasReleased(t *testing.T, name string) {
 	t.Helper()
 	if l := s.lease(t, name); l.State != "free" || l.Waiters != 0 || l.Last == nil || l.Last.How != "released" {
@@ -421,8 +427,8 @@ func (s *server) wasReleased(t *testing.T, name string) {
 	}
 }
 
-// dead returns a reserved address on which nothing listens.
-func dead(t *testing.T) string {
+// unusedAddress returns a reserved address on which nothing listens.
+func unusedAddress(t *testing.T) string {
 	t.Helper()
 	return reserveMembers(t, 1)[0].Address
 }

@@ -19,23 +19,24 @@ import (
 	"leasehold/supervise"
 )
 
-// talk is a program that a test talks to: line by line, within bounded time.
-type talk struct {
+// interactive is a child process with which a test exchanges lines of text. Every wait has a
+// deadline.
+type interactive struct {
 	*exec.Cmd
 	in    io.Writer
 	lines chan string
 }
 
-func startTalk(t *testing.T, env []string, name string, args ...string) *talk {
+func startInteractive(t *testing.T, env []string, name string, args ...string) *interactive {
 	t.Helper()
 	if runtime.GOOS != "linux" && strings.Contains(strings.Join(args, " "), "lease.sh") {
 		t.Skip("SKIPPED: docs/clients/lease.sh is not tested, because it needs the /proc of Linux")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	t.Cleanup(cancel)
-	c := &talk{Cmd: exec.CommandContext(ctx, name, args...), lines: make(chan string, 100)}
+	c := &interactive{Cmd: exec.CommandContext(ctx, name, args...), lines: make(chan string, 100)}
 	c.Env = append(os.Environ(), env...)
-	c.WaitDelay = time.Second // what a killed shell leaves behind may hold its output open
+	c.WaitDelay = time.Second // children of a killed shell may keep its output open
 	in, err := c.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -58,33 +59,34 @@ func startTalk(t *testing.T, env []string, name string, args ...string) *talk {
 	return c
 }
 
-// says waits for the next line and fails the test unless it begins like that.
-func (c *talk) says(t *testing.T, want string) string {
+// expectOutput reads the next line, and fails the test unless the line begins with want. It returns
+// the rest of the line.
+func (c *interactive) expectOutput(t *testing.T, want string) string {
 	t.Helper()
 	select {
 	case line, ok := <-c.lines:
 		if rest, begins := strings.CutPrefix(line, want); ok && begins {
 			return rest
 		}
-		t.Fatalf("it says %q, want %q", line, want)
+		t.Fatalf("the program printed %q, want a line that begins with %q", line, want)
 	case <-time.After(testTimeout):
-		t.Fatalf("it does not say %q", want)
+		t.Fatalf("timed out waiting for a line that begins with %q", want)
 	}
 	return ""
 }
 
-// ends waits until the program and all that has its stdout are gone, and fails the test
-// unless it has that exit code.
-func (c *talk) ends(t *testing.T, code int) {
+// expectExit waits until the program, and every process that shares its stdout, has exited. It
+// fails the test unless the program has the given exit code.
+func (c *interactive) expectExit(t *testing.T, code int) {
 	t.Helper()
 	for late, more := time.After(testTimeout), true; more; {
 		select {
 		case line, ok := <-c.lines:
 			if more = ok; ok {
-				t.Logf("at its end it says %q", line)
+				t.Logf("remaining output: %q", line)
 			}
 		case <-late:
-			t.Fatal("it goes on, or something that it has started")
+			t.Fatal("the program or one of its children did not exit in time")
 		}
 	}
 	c.Wait()
@@ -93,13 +95,13 @@ func (c *talk) ends(t *testing.T, code int) {
 	}
 }
 
-// startAny starts three nodes any of which may lead, and gives their addresses as
-// LEASEHOLD_SERVER has them.
-func startAny(t *testing.T) (nodes []*server, servers string) {
+// startThreeNodes starts a cluster in which any node may become the leader. It also returns the
+// addresses as a value for LEASEHOLD_SERVER.
+func startThreeNodes(t *testing.T) (nodes []*server, servers string) {
 	t.Helper()
 	members, dir := reserveMembers(t, 3), t.TempDir()
 	for _, m := range members {
-		nodes = append(nodes, begin(t, filepath.Join(dir, m.ID), m.Address, "--id", m.ID, "--cluster", members.String(),
+		nodes = append(nodes, startAsync(t, filepath.Join(dir, m.ID), m.Address, "--id", m.ID, "--cluster", members.String(),
 			"--heartbeat-timeout", "300ms", "--election-timeout", "300ms"))
 	}
 	for _, n := range nodes {
@@ -115,11 +117,11 @@ func startAny(t *testing.T) (nodes []*server, servers string) {
 	return nodes, strings.Join(members.Addresses(), ",")
 }
 
-// silent returns the address of a server that takes requests and never answers, as a
-// paused one does.
-func silent(t *testing.T) string {
+// silentServer returns the address of a server that accepts connections but never responds, like a
+// paused node.
+func silentServer(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts
+	l, err := net.Listen("tcp", "127.0.0.1:0") // the kernel completes connections without a call of Accept
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +129,7 @@ func silent(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// stopLeader stops the leader.
+// stopLeader waits until a node is the leader, and stops that node gracefully.
 func stopLeader(t *testing.T, nodes []*server) {
 	t.Helper()
 	leader := -1
@@ -147,21 +149,21 @@ func revoke(t *testing.T, servers, name, token string) {
 }
 
 // inPython starts a script that may use docs/clients/lease.py. The servers are its arguments.
-func inPython(t *testing.T, script string, servers ...string) *talk {
+func inPython(t *testing.T, script string, servers ...string) *interactive {
 	t.Helper()
 	python, err := exec.LookPath("python3")
 	if err != nil {
-		t.Skip("SKIPPED: docs/clients/lease.py is not tested, for there is no python3 here")
+		t.Skip("SKIPPED: docs/clients/lease.py is not tested, because python3 is not installed")
 	}
 	script = "import sys, threading, time\nsys.path.insert(0, '../docs/clients')\nfrom lease import Lease, Lost\n" + script
-	return startTalk(t, []string{"PYTHONDONTWRITEBYTECODE=1", "PYTHONUNBUFFERED=1"}, python, append([]string{"-c", script}, servers...)...)
+	return startInteractive(t, []string{"PYTHONDONTWRITEBYTECODE=1", "PYTHONUNBUFFERED=1"}, python, append([]string{"-c", script}, servers...)...)
 }
 
-// inBash starts docs/clients/lease.sh. What it says on stderr is among its lines.
-func inBash(t *testing.T, servers string, args ...string) *talk {
+// inBash starts docs/clients/lease.sh, with its stderr redirected to its stdout.
+func inBash(t *testing.T, servers string, args ...string) *interactive {
 	t.Helper()
 	args = append([]string{"-c", `exec ../docs/clients/lease.sh "$@" 2>&1`, "sh"}, args...)
-	return startTalk(t, []string{serversVariable + "=" + servers}, "sh", args...)
+	return startInteractive(t, []string{serversVariable + "=" + servers}, "sh", args...)
 }
 
 // isFree fails the test unless nobody holds the lease.

@@ -23,7 +23,7 @@ func TestServe_NobodyReadsTheLog(t *testing.T) {
 			if name == "closed" {
 				r.Close()
 			} else {
-				fill := int(w.Fd()) // which makes it one that waits for room, as a shell's is
+				fill := int(w.Fd()) // Fd switches the pipe to blocking mode, like a shell's pipe
 				if err := syscall.SetNonblock(fill, true); err != nil {
 					t.Fatal(err)
 				}
@@ -47,11 +47,11 @@ func TestServe_NobodyReadsTheLog(t *testing.T) {
 	}
 }
 
-// A command whose reader has gone ends soon, without waiting for something to print, and
-// gives back what it holds.
-func TestOutput_ReaderGone(t *testing.T) {
+// When the reader of stdout closes the pipe, a command exits promptly, even if it has nothing to
+// print. It releases its lease or leaves the queue.
+func TestOutput_ClosedPipeEndsTheCommand(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	s.acquire(t, "taken")
 	for _, args := range []string{"watch --since 0", "elect --observe taken", "hold a", "acquire --wait 1m taken", "hold --wait 1m taken"} {
 		p := launch(t, s.address, strings.Fields(args)...)
@@ -62,33 +62,33 @@ func TestOutput_ReaderGone(t *testing.T) {
 		}
 		p.pipe.Close()
 		if code := p.code(t); code != exitSignal+int(syscall.SIGPIPE) || p.stderr.String() != "" {
-			t.Errorf("%s: exit code %d, stderr %q", args, code, p.stderr.String())
+			t.Errorf("%s: got exit code %d and stderr %q, want the code of SIGPIPE and no message", args, code, p.stderr.String())
 		}
 	}
 	s.wasReleased(t, "a")
 	if l := s.lease(t, "taken"); l.Waiters != 0 || l.Holder != "w1" {
-		t.Errorf("the lease is %+v", l)
+		t.Errorf("the lease is %+v, want it held by w1 and without waiters", l)
 	}
 }
 
-// A grant whose token nobody has read is given back.
-func TestAcquire_OutputClosed(t *testing.T) {
+// If acquire cannot print the token, nobody can use the grant, so acquire releases it.
+func TestAcquire_UnwritableOutput_ReleasesTheGrant(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	for _, to := range []string{"| true", ">/dev/full"} {
 		p := launchCommand(t, asLeasehold(s.address), "bash", "-c", `set -o pipefail; (until [ -e "$1" ]; do sleep 0.01; done; exec "$0" acquire a) `+to, os.Args[0], s.data)
 		if code := p.code(t); code == exitDone {
-			t.Errorf("%s: exit code %d", to, code)
+			t.Errorf("%s: exit code %d, want a failure", to, code)
 		}
 		s.wasReleased(t, "a")
 	}
 }
 
-// What exec and elect say on a closed standard error is lost, and nothing else: the code
-// tells what happened, and the lease is released.
+// A closed stderr only loses the messages of exec and elect. Their exit codes stay the same, and
+// the lease ends up free.
 func TestExec_StderrClosed(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	for args, want := range map[string]int{
 		"exec a -- sh -c 'echo up; exec sleep 100'":  exitLost,
 		"elect a -- sh -c 'echo up; exec sleep 100'": exitSignal + int(syscall.SIGTERM),
@@ -97,14 +97,14 @@ func TestExec_StderrClosed(t *testing.T) {
 		p.line(t)
 		s.revoke(t, "a")
 		if want != exitLost {
-			p.line(t) // it leads again
+			p.line(t) // elect has started the command again
 			p.signal(t, syscall.SIGTERM)
 		}
 		if code := p.code(t); code != want {
 			t.Errorf("%s: exit code %d, want %d", args, code, want)
 		}
 		if l := s.lease(t, "a"); l.State != "free" {
-			t.Errorf("%s: the lease is %+v", args, l)
+			t.Errorf("%s: the lease is %+v, want it free", args, l)
 		}
 	}
 }

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Ages are short, and a clock that is ahead does not make negative ones.
+// Ages are printed in a short form. A timestamp from a clock that is ahead gives 0s, not a negative
+// age.
 func TestAge(t *testing.T) {
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	for _, tt := range []struct{ stamp, want string }{

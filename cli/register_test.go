@@ -15,10 +15,11 @@ import (
 	"leasehold/supervise"
 )
 
-// Fencing on the command line: the holder writes, is replaced, and is refused.
+// This test shows fencing on the command line. A holder writes a register, its lease is revoked and
+// granted to another holder, and its later writes are refused.
 func TestRun_Register(t *testing.T) {
 	t.Parallel()
-	server := handle(t, newFakeNode().ServeHTTP)
+	server := fakeServer(t, newFakeNode().ServeHTTP)
 	for _, tt := range []struct {
 		line           string
 		code           int
@@ -51,22 +52,21 @@ func TestRun_Register(t *testing.T) {
 	}
 }
 
-// An empty value is a value.
-func TestRun_RegisterPut_EmptyValue(t *testing.T) {
+func TestRun_RegisterPut_AcceptsAnEmptyValue(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode()
-	server := handle(t, node.ServeHTTP)
+	server := fakeServer(t, node.ServeHTTP)
 	run(t, server, "register", "put", "a", "").expect(t, exitDone, "accepted", "")
 	if reg := node.table.Register("a"); reg == nil || reg.Value != "" || reg.Accepted != 1 {
-		t.Errorf("%+v", reg)
+		t.Errorf("the register is %+v, want one accepted write of an empty value", reg)
 	}
 }
 
-// The value - is all of standard input, byte for byte.
+// If the value is "-", the command writes its standard input, unchanged.
 func TestRun_RegisterPut_StandardInput(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode()
-	server := handle(t, node.ServeHTTP)
+	server := fakeServer(t, node.ServeHTTP)
 	put := func(ctx context.Context, stdin io.Reader) result {
 		var stdout, stderr bytes.Buffer
 		p := &program{stdin: stdin, stdout: &stdout, stderr: &stderr, env: onlyServers(server)}
@@ -80,12 +80,12 @@ func TestRun_RegisterPut_StandardInput(t *testing.T) {
 	}
 	put(t.Context(), strings.NewReader(value+"x")).expect(t, exitUsage, "", "leasehold register put: value: is 4097 bytes long")
 	put(t.Context(), strings.NewReader("\xff")).expect(t, exitUsage, "", "leasehold register put: value: is not valid UTF-8")
-	put(t.Context(), broken{}).expect(t, exitError, "", "read standard input: it is broken")
+	put(t.Context(), failingReader{}).expect(t, exitError, "", "read standard input: it is broken")
 	if got := node.table.Register("a").Accepted; got != 1 {
 		t.Errorf("%d writes, want 1", got)
 	}
 
-	// A signal ends the command though nothing comes.
+	// A signal ends the command while it is blocked reading standard input.
 	silent, w := io.Pipe()
 	defer w.Close()
 	ctx, cancel := context.WithCancelCause(t.Context())
@@ -93,16 +93,15 @@ func TestRun_RegisterPut_StandardInput(t *testing.T) {
 	put(ctx, silent).expect(t, 128+int(syscall.SIGINT), "", "ended by signal")
 }
 
-type broken struct{}
+type failingReader struct{}
 
-func (broken) Read([]byte) (int, error) { return 0, errors.New("it is broken") }
+func (failingReader) Read([]byte) (int, error) { return 0, errors.New("it is broken") }
 
-// What the command line of the new commands cannot mean is refused before any
-// server is asked.
+// An invalid command line is refused before any server is contacted.
 func TestRun_RegisterAndRevoke_UsageErrors(t *testing.T) {
 	t.Parallel()
-	asked := false
-	server := handle(t, func(http.ResponseWriter, *http.Request) { asked = true })
+	contacted := false
+	server := fakeServer(t, func(http.ResponseWriter, *http.Request) { contacted = true })
 	for _, tt := range []struct{ line, stderr string }{
 		{"register", "leasehold register: a command is missing\nsee leasehold register --help\n"},
 		{"register nosuch", `leasehold register: unknown command "nosuch"`},
@@ -137,41 +136,40 @@ func TestRun_RegisterAndRevoke_UsageErrors(t *testing.T) {
 			}
 		})
 	}
-	if asked {
-		t.Error("a server was asked")
+	if contacted {
+		t.Error("an invalid command line caused a request to the server")
 	}
 }
 
-// When nobody knows what came of a write, the command says how to find out, and
-// does not try again.
+// If the outcome of a write is unknown, the command does not retry. It tells the user how to check
+// whether the value was written.
 func TestRun_RegisterPut_UnknownOutcome(t *testing.T) {
 	t.Parallel()
 	puts := 0
-	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
+	server := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			puts++
 		}
-		answer(w, 504, wire.Problem{Code: "outcome_unknown", Detail: "leadership was lost"})
+		respond(w, 504, wire.Problem{Code: "outcome_unknown", Detail: "leadership was lost"})
 	})
 	run(t, server, "register", "put", "a", "v").
 		expect(t, exitError, "", "leasehold: outcome_unknown: leadership was lost\nto see whether the value was written, run: leasehold register get a\n")
 	if puts != 1 {
-		t.Errorf("it was sent %d times, want once", puts)
+		t.Errorf("the write was sent %d times, want once", puts)
 	}
 }
 
-// With no server to reach, the new commands end with 125 as the others do.
-func TestRun_RegisterAndRevoke_NoServer(t *testing.T) {
+func TestRun_RegisterAndRevoke_NoServer_ExitWith125(t *testing.T) {
 	for _, line := range []string{"register put a v", "register get a", "revoke a --token 1 --reason r", "requests r1"} {
-		run(t, dead(t), append(strings.Fields(line), "--timeout", "50ms")...).expect(t, exitUnavailable, "", "unreachable: ")
+		run(t, unusedAddress(t), append(strings.Fields(line), "--timeout", "50ms")...).expect(t, exitUnavailable, "", "unreachable: ")
 	}
 }
 
-// Help of a command with commands below it names them.
+// The help of register lists its subcommands, and each subcommand has its own help.
 func TestRun_Register_Help(t *testing.T) {
 	for _, line := range []string{"register --help", "register put --help", "register get a --help"} {
-		r := run(t, dead(t), strings.Fields(line)...)
+		r := run(t, unusedAddress(t), strings.Fields(line)...)
 		r.expect(t, exitDone, "leasehold register", "")
 	}
-	run(t, dead(t), "register", "--help").expect(t, exitDone, "show the value of a register and its latest writes", "")
+	run(t, unusedAddress(t), "register", "--help").expect(t, exitDone, "show the value of a register and its latest writes", "")
 }

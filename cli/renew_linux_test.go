@@ -9,13 +9,14 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// With --keep a grant that a script has is renewed until the command is stopped, and is then
-// the script's to release. When the grant is over, so is the command.
+// "renew --keep" renews an existing grant until the command is stopped. It does not release the
+// grant, because that is up to the script that acquired it. If the grant ends, the command exits.
 func TestRenew_Keep(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
-	keeping := func(name string) *process {
-		// The TTL is short only once the program runs: on a busy machine its start takes seconds.
+	s := startSingleNode(t)
+	startKeeping := func(name string) *process {
+		// The grant starts with a long TTL, because a busy machine can take seconds to start the
+		// process. The first renewal shortens the TTL.
 		g, err := s.api(t).Acquire(t.Context(), wire.AcquireRequest{Name: name, Holder: "script", TTLMillis: 60_000})
 		if err != nil {
 			t.Fatal(err)
@@ -24,20 +25,20 @@ func TestRenew_Keep(t *testing.T) {
 		p.line(t) // the first renewal
 		return p
 	}
-	p := keeping("a")
-	s.until(t, "the grant is renewed again and again", func() bool { return s.lease(t, "a").Renewals > 5 })
+	p := startKeeping("a")
+	s.until(t, "the grant is renewed repeatedly", func() bool { return s.lease(t, "a").Renewals > 5 })
 	p.signal(t, syscall.SIGTERM)
 	if code := p.code(t); code != 128+int(syscall.SIGTERM) || p.stderr.String() != "" {
-		t.Errorf("stopped: exit code %d, stderr %q", code, p.stderr.String())
+		t.Errorf("after SIGTERM: got exit code %d and stderr %q, want 143 and no message", code, p.stderr.String())
 	}
 	if l := s.lease(t, "a"); l.Last != nil && l.Last.How != "expired" {
-		t.Errorf("then the lease is %+v", l)
+		t.Errorf("after SIGTERM the lease is %+v, want it still held or expired", l)
 	}
-	p = keeping("b")
+	p = startKeeping("b")
 	s.until(t, "the grant is kept", func() bool { return s.lease(t, "b").Renewals > 2 })
 	s.revoke(t, "b")
 	begun := time.Now()
 	if code := p.code(t); code != exitLost {
-		t.Errorf("revoked: exit code %d after %v", code, time.Since(begun))
+		t.Errorf("revoked: exit code %d, want %d, after %v", code, exitLost, time.Since(begun))
 	}
 }

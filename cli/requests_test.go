@@ -7,8 +7,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A request is shown wherever it stands; one of which nothing is known says what
-// that means.
+// The command lists each use of a request ID with its state: granted, queued or ended. For an
+// unknown ID, it explains that the request holds no lease.
 func TestRun_Requests(t *testing.T) {
 	t.Parallel()
 	known := []wire.Request{
@@ -16,12 +16,12 @@ func TestRun_Requests(t *testing.T) {
 		{Name: "jobs/b", Holder: "h", State: "queued", Index: 9},
 		{Name: "jobs/c", Holder: "h", State: "ended", Token: 3, How: "revoked", Reason: "stuck since noon", Index: 5},
 	}
-	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
+	server := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/requests/r 1" {
 			http.NotFound(w, r)
 			return
 		}
-		answer(w, 200, known)
+		respond(w, 200, known)
 	})
 	const table = "NAME    HOLDER  STATE    TOKEN  INDEX  REASON\n" +
 		"jobs/a  h       granted  7      7      -\n" +

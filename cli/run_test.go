@@ -14,11 +14,12 @@ import (
 	"leasehold/supervise"
 )
 
-// The life of a lease on the command line, with the exit code of each step.
+// The test takes a lease through its life cycle on the command line, and checks the output and the
+// exit code of each step.
 func TestRun_AcquireRenewReleaseGet(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode()
-	server := handle(t, node.ServeHTTP)
+	server := fakeServer(t, node.ServeHTTP)
 	for _, tt := range []struct {
 		line           string
 		code           int
@@ -46,16 +47,16 @@ func TestRun_AcquireRenewReleaseGet(t *testing.T) {
 	}
 }
 
-// Without --holder each acquire is another holder.
+// Without --holder, each acquire generates a different holder.
 func TestRun_Acquire_DefaultHolder_IsUnique(t *testing.T) {
 	t.Parallel()
-	server := handle(t, newFakeNode().ServeHTTP)
+	server := fakeServer(t, newFakeNode().ServeHTTP)
 	var holders []string
 	for _, name := range []string{"a", "b"} {
 		r := run(t, server, "acquire", name, "--json")
 		var g wire.Grant
 		if err := json.Unmarshal([]byte(r.stdout), &g); err != nil {
-			t.Fatalf("%v in %q", err, r.stdout)
+			t.Fatalf("decode the JSON output: %v in %q", err, r.stdout)
 		}
 		if g.TTLMillis != 10_000 || !strings.Contains(g.Holder, fmt.Sprint(os.Getpid())) {
 			t.Errorf("grant %+v; want 10 s for a holder with the process id", g)
@@ -63,15 +64,15 @@ func TestRun_Acquire_DefaultHolder_IsUnique(t *testing.T) {
 		holders = append(holders, g.Holder)
 	}
 	if holders[0] == holders[1] {
-		t.Errorf("both are %q", holders[0])
+		t.Errorf("both acquires used the holder %q, want different holders", holders[0])
 	}
 }
 
-// A command line that cannot be right is refused before any server is asked,
-// in one line and a hint.
+// An invalid command line is refused before any server is contacted. The message is one line,
+// followed by a hint.
 func TestRun_UsageErrors(t *testing.T) {
-	asked := false
-	server := handle(t, func(http.ResponseWriter, *http.Request) { asked = true })
+	contacted := false
+	server := fakeServer(t, func(http.ResponseWriter, *http.Request) { contacted = true })
 	for _, tt := range []struct{ line, stderr string }{
 		{"nosuch", `leasehold: unknown command "nosuch"` + "\n"},
 		{"aquire a", `unknown command "aquire"; did you mean "acquire"?`},
@@ -123,8 +124,8 @@ func TestRun_UsageErrors(t *testing.T) {
 			}
 		})
 	}
-	if asked {
-		t.Error("a server was asked")
+	if contacted {
+		t.Error("an invalid command line caused a request to the server")
 	}
 }
 
@@ -136,18 +137,17 @@ func TestRun_WithoutACommand_ListsTheCommands(t *testing.T) {
 	}
 }
 
-// An argument that only the server finds wrong is a usage error too.
-func TestRun_InvalidArgumentOfTheServer_IsAUsageError(t *testing.T) {
+func TestRun_ArgumentRejectedByTheServer_IsAUsageError(t *testing.T) {
 	t.Parallel()
-	server := handle(t, func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, 400, wire.Problem{Code: "invalid_argument", Detail: "ttl_ms is below 100", Field: "ttl_ms"})
+	server := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, 400, wire.Problem{Code: "invalid_argument", Detail: "ttl_ms is below 100", Field: "ttl_ms"})
 	})
 	run(t, server, "acquire", "a", "--ttl", "1ms").expect(t, exitUsage, "", "leasehold: invalid_argument: ttl_ms is below 100\n")
 }
 
 func TestRun_DurationOutOfRange_NamesTheFlag(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	for line, want := range map[string]string{
 		"acquire --wait 24h a":                   "leasehold acquire: --wait is 24h0m0s, but must be from 0s to 10m0s\n",
 		"acquire --lock-delay 2m a":              "--lock-delay is 2m0s, but must be from 0s to 1m0s\n",
@@ -171,41 +171,41 @@ func TestRun_Help_ExplainsSurprisingBehavior(t *testing.T) {
 	}
 }
 
-// Errors that have no exit code of their own end with 1, and say their code.
+// An error without a dedicated exit code exits with 1, and the message includes the API's error
+// code.
 func TestRun_OtherErrors_ExitWith1(t *testing.T) {
 	t.Parallel()
-	server := handle(t, func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, 429, wire.Problem{Code: "too_many_leases", Detail: "there are 10 already"})
+	server := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, 429, wire.Problem{Code: "too_many_leases", Detail: "there are 10 already"})
 	})
 	run(t, server, "acquire", "a").expect(t, exitError, "", "leasehold: too_many_leases: there are 10 already\n")
 }
 
-// With no server to reach, every command ends with 125.
 func TestRun_NoServer_ExitsWith125(t *testing.T) {
 	for _, line := range []string{
 		"acquire a", "renew --holder h --token 7 a", "release --holder h --token 7 a", "get a", "list",
-		"status", "bench --duration 100ms", "stopwatch", "version --server " + dead(t),
+		"status", "bench --duration 100ms", "stopwatch", "version --server " + unusedAddress(t),
 	} {
 		t.Run(line, func(t *testing.T) {
-			run(t, dead(t), append(strings.Fields(line), "--timeout", "50ms")...).
+			run(t, unusedAddress(t), append(strings.Fields(line), "--timeout", "50ms")...).
 				expect(t, exitUnavailable, "", "unreachable: ")
 		})
 	}
 }
 
-// Servers that are up but cannot serve are no better.
+// A server without a quorum causes the same exit code as an unreachable server.
 func TestRun_NoQuorum_ExitsWith125(t *testing.T) {
 	t.Parallel()
-	server := handle(t, func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, 503, wire.Problem{Code: "no_quorum", Detail: "n1 reaches only itself"})
+	server := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, 503, wire.Problem{Code: "no_quorum", Detail: "n1 reaches only itself"})
 	})
 	run(t, server, "get", "a", "--timeout", "1s").expect(t, exitUnavailable, "", "leasehold: no_quorum: n1 reaches only itself\n")
 }
 
-// When nobody knows what came of an acquire, the request id to ask with is told.
-func TestRun_Acquire_UnknownOutcome_TellsTheRequestID(t *testing.T) {
+// The user needs the request ID to find out whether the acquire was applied.
+func TestRun_Acquire_UnknownOutcome_PrintsTheRequestID(t *testing.T) {
 	t.Parallel()
-	server := handle(t, func(w http.ResponseWriter, _ *http.Request) {
+	server := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
 		if conn, _, err := w.(http.Hijacker).Hijack(); err == nil {
 			conn.Close()
 		}
@@ -214,34 +214,33 @@ func TestRun_Acquire_UnknownOutcome_TellsTheRequestID(t *testing.T) {
 		expect(t, exitError, "", "request id: r-77\n")
 }
 
-// --server goes before the environment, and takes several in both forms.
-func TestRun_Server_SeveralAndBeforeTheEnvironment(t *testing.T) {
+// Several servers can be given as a comma-separated list, or by repeating --server.
+func TestRun_ServerFlag_OverridesTheEnvironmentAndAcceptsLists(t *testing.T) {
 	t.Parallel()
-	server := handle(t, newFakeNode().ServeHTTP)
+	server := fakeServer(t, newFakeNode().ServeHTTP)
 	for _, flags := range [][]string{
 		{"--server", server},
-		{"--server", dead(t) + "," + server},
-		{"--server=" + dead(t), "--server", server},
+		{"--server", unusedAddress(t) + "," + server},
+		{"--server=" + unusedAddress(t), "--server", server},
 	} {
-		run(t, dead(t), append([]string{"get", "a"}, flags...)...).expect(t, exitDone, "free", "")
+		run(t, unusedAddress(t), append([]string{"get", "a"}, flags...)...).expect(t, exitDone, "free", "")
 	}
-	run(t, dead(t)+", "+server, "get", "a").expect(t, exitDone, "free", "")
+	run(t, unusedAddress(t)+", "+server, "get", "a").expect(t, exitDone, "free", "")
 }
 
-// A signal while a command waits gives 128 and the signal's number.
 func TestRun_SignalWhileWaiting_ExitsWith128AndItsNumber(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
 		ctx, cancel := context.WithCancelCause(t.Context())
-		server := handle(t, func(w http.ResponseWriter, _ *http.Request) {
-			answer(w, 503, wire.Problem{Code: "no_leader", Detail: "an election is under way"})
+		server := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+			respond(w, 503, wire.Problem{Code: "no_leader", Detail: "an election is under way"})
 			cancel(&supervise.SignalError{Signal: sig})
 		})
 		runWith(ctx, server, "get", "a").expect(t, 128+int(sig), "", "leasehold: cancelled: ended by signal")
 	}
 }
 
-// A real signal to the process ends the context, with the signal as its cause.
+// A real signal to the process cancels the context, with the signal as the cause.
 func TestSignals_TERM_EndsTheContext(t *testing.T) {
 	ctx, signals := supervise.NewSignals(t.Context())
 	signals.Catch()
@@ -254,10 +253,9 @@ func TestSignals_TERM_EndsTheContext(t *testing.T) {
 	}
 }
 
-// Output that cannot be written is an error, not a success.
 func TestRun_StdoutBroken_IsAnError(t *testing.T) {
 	t.Parallel()
-	server := handle(t, newFakeNode().ServeHTTP)
+	server := fakeServer(t, newFakeNode().ServeHTTP)
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	if err != nil {
 		t.Skip("no /dev/full here: ", err)

@@ -16,14 +16,15 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// damage does something to a data folder.
+// damage is one way to corrupt a data directory.
 type damage struct {
 	name string
 	do   func(t *testing.T, path string)
-	want string // in the line that says why
+	want string // expected in the error message
 }
 
-// edit passes a file of the folder through f.
+// edit returns a function that replaces the content of a file in the data directory by the result
+// of f.
 func edit(name string, f func([]byte) []byte) func(*testing.T, string) {
 	return func(t *testing.T, path string) {
 		t.Helper()
@@ -34,7 +35,7 @@ func edit(name string, f func([]byte) []byte) func(*testing.T, string) {
 		}
 		after := f(data)
 		if string(after) == string(data) && len(data) > 0 {
-			t.Fatalf("%s is as it was; this test shows nothing", name)
+			t.Fatalf("%s is unchanged, so the test did not damage it", name)
 		}
 		if err := os.WriteFile(file, after, 0o600); err != nil {
 			t.Fatal(err)
@@ -55,7 +56,8 @@ func remove(name string) func(*testing.T, string) {
 	}
 }
 
-// garbage overwrites size bytes from a place on with what is not there by chance.
+// garbage returns a function that corrupts size bytes, starting at the offset at. Every one of
+// these bytes changes.
 func garbage(at, size int) func([]byte) []byte {
 	return func(b []byte) []byte {
 		b = append([]byte(nil), b...)
@@ -66,7 +68,7 @@ func garbage(at, size int) func([]byte) []byte {
 	}
 }
 
-// inNewest does something to a file of the newest snapshot.
+// inNewest applies a damage function to the named file of the newest snapshot.
 func inNewest(name string, do func(name string) func(*testing.T, string)) func(*testing.T, string) {
 	return func(t *testing.T, path string) {
 		t.Helper()
@@ -83,7 +85,7 @@ func editing(f func([]byte) []byte) func(string) func(*testing.T, string) {
 	return func(name string) func(*testing.T, string) { return edit(name, f) }
 }
 
-// freshLog replaces the log by that of a node that has never run.
+// freshLog replaces raft.db by an empty log store.
 func freshLog(t *testing.T, path string) {
 	t.Helper()
 	remove("raft.db")(t, path)
@@ -96,7 +98,7 @@ func freshLog(t *testing.T, path string) {
 	}
 }
 
-// otherDatabase replaces the log by a database that is whole, and of no node.
+// otherDatabase replaces raft.db by a valid bbolt database that is not a Raft log.
 func otherDatabase(t *testing.T, path string) {
 	t.Helper()
 	remove("raft.db")(t, path)
@@ -109,8 +111,8 @@ func otherDatabase(t *testing.T, path string) {
 	}
 }
 
-// usedPage returns the place of a leaf page that is reached from the root of the
-// database, and that holds log entries.
+// usedPage returns the file offset of a leaf page of raft.db that is in use and contains log
+// entries.
 func usedPage(t *testing.T, path string) int {
 	t.Helper()
 	db, err := bbolt.Open(filepath.Join(path, "raft.db"), 0o600, &bbolt.Options{ReadOnly: true, PreLoadFreelist: true})
@@ -127,7 +129,8 @@ func usedPage(t *testing.T, path string) int {
 			if err != nil || page == nil {
 				return err
 			}
-			// A page of the tree of logs has its number in the place of a key: 8 bytes.
+			// Take the first leaf with at least four items, but prefer the root page of the bucket
+			// "logs".
 			if page.Type == "leaf" && page.Count >= 4 && (at == 0 || int(logs.Root()) == id) {
 				at = id * size
 			}
@@ -137,12 +140,12 @@ func usedPage(t *testing.T, path string) int {
 		t.Fatal(err)
 	}
 	if at == 0 {
-		t.Fatal("no page of the log is in use; this test shows nothing")
+		t.Fatal("found no page with log entries to damage")
 	}
 	return at
 }
 
-// inUsedPage damages size bytes at a place in a page that holds log entries.
+// inUsedPage corrupts size bytes at an offset within a page that contains log entries.
 func inUsedPage(at, size int) func(*testing.T, string) {
 	return func(t *testing.T, path string) {
 		t.Helper()
@@ -150,22 +153,23 @@ func inUsedPage(at, size int) func(*testing.T, string) {
 	}
 }
 
-// check does the damage to a copy of the folder and starts a node on it.
-func (d damage) check(t *testing.T, u used, flags ...string) {
+// check damages a copy of the directory. A node must refuse to start on the copy, name it in the
+// error, and leave it unchanged.
+func (d damage) check(t *testing.T, u usedDir, flags ...string) {
 	t.Run(d.name, func(t *testing.T) {
 		path := u.copy(t)
 		d.do(t, path)
 		before := contents(t, path)
-		s := begin(t, path, u.address, flags...)
-		s.refused(t, exitError, d.want)
+		s := startAsync(t, path, u.address, flags...)
+		s.expectFailure(t, exitError, d.want)
 		if !strings.Contains(s.stderr.String(), path) {
-			t.Errorf("it does not name the folder %s", path)
+			t.Errorf("the error does not name the directory %s", path)
 		}
 		before.unchanged(t, path)
 	})
 }
 
-// inDatabase has a new folder keep its log in raft.db, as older versions did.
+// inDatabase are flags that make a new node store its log in raft.db, as older versions did.
 var inDatabase = []string{"--log-store", "bolt"}
 
 // zeroPage clears a page of raft.db, whose size depends on the machine.
@@ -188,9 +192,9 @@ var damagedLogs = []damage{
 	{"cut to 100 bytes", edit("raft.db", cut(100)), "raft.db is damaged"},
 	{"cut to nothing", edit("raft.db", cut(0)), "raft.db is damaged"},
 	{"all zeros", edit("raft.db", func(b []byte) []byte { return make([]byte, len(b)) }), "raft.db is damaged"},
-	{"another database in its place", otherDatabase, `raft.db is damaged: bucket "logs" is missing`},
+	{"replaced by another database", otherDatabase, `raft.db is damaged: bucket "logs" is missing`},
 	{"removed", remove("raft.db"), "raft.db is missing"},
-	{"a folder in its place", func(t *testing.T, path string) {
+	{"replaced by a directory", func(t *testing.T, path string) {
 		remove("raft.db")(t, path)
 		if err := os.Mkdir(filepath.Join(path, "raft.db"), 0o700); err != nil {
 			t.Fatal(err)
@@ -198,37 +202,36 @@ var damagedLogs = []damage{
 	}, "raft.db is not a file"},
 }
 
-// A node whose log is damaged refuses to start, says so, and leaves the damaged
-// folder for whoever may still save something from it.
+// A node with a damaged log refuses to start and says why. It leaves the directory unchanged, so
+// that an operator can still recover data from it.
 func TestServe_DamagedLog_Refuses(t *testing.T) {
 	t.Parallel()
-	u := useOnce(t, 40, inDatabase...)
-	u.serves(t, u.copy(t)) // undamaged it is accepted
+	u := newUsedDir(t, 40, inDatabase...)
+	u.serves(t, u.copy(t)) // an undamaged copy is accepted
 	for _, d := range damagedLogs {
 		d.check(t, u)
 	}
 }
 
-// The same where there are snapshots, so that a lost log does not look like a
-// node that has none.
+// A damaged log is also refused if the directory has snapshots. The node must not treat a lost log
+// as an empty log and start from a snapshot.
 func TestServe_DamagedLogBesideSnapshots_Refuses(t *testing.T) {
 	t.Parallel()
-	u := useWithSnapshots(t)
+	u := newUsedDirWithSnapshots(t)
 	u.serves(t, u.copy(t), withSnapshots...)
 	for _, d := range damagedLogs {
 		if strings.Contains(d.name, "used page") || d.name == "one wrong byte in a value" || d.name == "cut to half" {
-			continue // the log is too short for that: see the test above
+			continue // the compacted log is too short for this damage, which the previous test covers
 		}
 		d.check(t, u, withSnapshots...)
 	}
 }
 
-// Wherever a few bytes of the log are wrong, a node either refuses or has every
-// grant: a wrong byte in a free page, for example, does no harm. It never ends in
-// another way.
+// The test corrupts 16 bytes at many offsets of raft.db. Each time, the node must either refuse to
+// start or have every grant. Some damage is harmless, for example in a free page.
 func TestServe_GarbageAnywhereInTheLog_RefusesOrServes(t *testing.T) {
 	t.Parallel()
-	u := useOnce(t, 40, inDatabase...)
+	u := newUsedDir(t, 40, inDatabase...)
 	info, err := os.Stat(filepath.Join(u.path, "raft.db"))
 	if err != nil {
 		t.Fatal(err)
@@ -241,18 +244,18 @@ func TestServe_GarbageAnywhereInTheLog_RefusesOrServes(t *testing.T) {
 	for at := 0; at+16 <= int(info.Size()); at += step {
 		path := u.copy(t)
 		edit("raft.db", garbage(at, 16))(t, path)
-		s := begin(t, path, u.address)
+		s := startAsync(t, path, u.address)
 		s.until(t, "it serves or ends", func() bool { return s.hasEnded() || strings.Contains(s.stderr.String(), "serving") })
 		if s.hasEnded() {
-			s.refused(t, exitError, "raft.db is damaged")
+			s.expectFailure(t, exitError, "raft.db is damaged")
 			refusals++
 			continue
 		}
-		s.holds(t, u.grants...)
+		s.expectGrants(t, u.grants...)
 		s.stop(t)
 	}
 	if refusals < enough {
-		t.Errorf("%d refusals; this test shows little", refusals)
+		t.Errorf("the node refused %d damaged logs, want at least %d for a meaningful test", refusals, enough)
 	}
 }
 
@@ -265,32 +268,33 @@ func (s *server) hasEnded() bool {
 	}
 }
 
-// A whole but empty log in the place of the one that was there is refused, with
-// and without a snapshot: the node's vote is lost with it.
+// A node refuses to start if its log was replaced by a valid but empty log, with or without a
+// snapshot. The node's vote was lost with the log, so it could vote twice in one term.
 func TestServe_FreshLog_Refuses(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
-		u    used
+		u    usedDir
 		want string
 	}{
-		{"no snapshot", useOnce(t, 1, inDatabase...), "its log is empty"},
-		{"snapshots", useWithSnapshots(t), "raft.db has term 0, but the log or a snapshot has term"},
+		{"no snapshot", newUsedDir(t, 1, inDatabase...), "its log is empty"},
+		{"snapshots", newUsedDirWithSnapshots(t), "raft.db has term 0, but the log or a snapshot has term"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			path := tt.u.copy(t)
 			freshLog(t, path)
 			before := contents(t, path)
-			begin(t, path, tt.u.address).refused(t, exitError, tt.want)
-			// Without a snapshot only Raft can tell that entries are missing, and for
-			// that the log is opened, which counts a transaction.
+			startAsync(t, path, tt.u.address).expectFailure(t, exitError, tt.want)
+			// Without a snapshot, the node detects the missing entries only after it has opened the
+			// log. Opening raft.db increments its transaction counter, so the comparison excludes
+			// that file.
 			after := contents(t, path)
 			delete(before, "raft.db")
 			delete(after, "raft.db")
 			if !maps.Equal(after, before) {
-				t.Error("the folder has changed")
+				t.Error("the refused start changed the data directory")
 			}
-			// With the log that belongs there it goes on.
+			// The node starts again once its original log is restored.
 			edit("raft.db", func([]byte) []byte { return []byte(contents(t, tt.u.path)["raft.db"]) })(t, path)
 			tt.u.serves(t, path)
 		})
@@ -300,7 +304,7 @@ func TestServe_FreshLog_Refuses(t *testing.T) {
 // A damaged snapshot is refused, even where Raft could start from an older one.
 func TestServe_DamagedSnapshot_Refuses(t *testing.T) {
 	t.Parallel()
-	u := useWithSnapshots(t)
+	u := newUsedDirWithSnapshots(t)
 	u.serves(t, u.copy(t), withSnapshots...)
 	all := snapshotsIn(t, u.path)
 	newest := filepath.Base(all[len(all)-1])
@@ -345,17 +349,17 @@ func TestServe_DamagedSnapshot_Refuses(t *testing.T) {
 	}
 }
 
-// segment returns the name of the only segment in a data folder.
+// segment returns the name of the only log segment in a data directory.
 func segment(t *testing.T, path string) string {
 	t.Helper()
 	all, err := filepath.Glob(filepath.Join(path, "log", "*.wal"))
 	if err != nil || len(all) != 1 {
-		t.Fatal(all, err)
+		t.Fatalf("found the segments %q (error %v), want exactly one", all, err)
 	}
 	return filepath.Join("log", filepath.Base(all[0]))
 }
 
-// inSegment passes the segment through f.
+// inSegment is like edit, for the only log segment.
 func inSegment(f func([]byte) []byte) func(*testing.T, string) {
 	return func(t *testing.T, path string) {
 		t.Helper()
@@ -363,15 +367,16 @@ func inSegment(f func([]byte) []byte) func(*testing.T, string) {
 	}
 }
 
-// endOfLog returns where the filler of a segment begins.
+// endOfLog returns the offset at which the entries of a segment end and its filler bytes begin.
 func endOfLog(b []byte) int {
 	return (strings.Index(string(b), strings.Repeat("\xF6", 16)) + 7) / 8 * 8
 }
 
-// The same as for raft.db holds for a log in segments, down to the last byte of the last write.
+// A node also refuses a damaged log that is stored in segment files, even if only one byte of the
+// last write is wrong.
 func TestServe_DamagedSegment_Refuses(t *testing.T) {
 	t.Parallel()
-	u := useOnce(t, 40)
+	u := newUsedDir(t, 40)
 	u.serves(t, u.copy(t))
 	for _, d := range []damage{
 		{"one wrong byte", inSegment(garbage(1000, 1)), ".wal is damaged"},
@@ -389,10 +394,11 @@ func TestServe_DamagedSegment_Refuses(t *testing.T) {
 	}
 }
 
-// A write that a power cut has torn is removed: nobody was told that it had succeeded.
+// A power failure can leave a partial write at the end of the log. The node discards it and starts,
+// which is safe because that write was never acknowledged.
 func TestServe_TornWrite_Serves(t *testing.T) {
 	t.Parallel()
-	u := useOnce(t, 40)
+	u := newUsedDir(t, 40)
 	path := u.copy(t)
 	inSegment(func(b []byte) []byte {
 		b = slices.Clone(b)
@@ -401,13 +407,13 @@ func TestServe_TornWrite_Serves(t *testing.T) {
 		return b
 	})(t, path)
 	if info, err := os.Stat(filepath.Join(path, segment(t, path))); err != nil || info.Size() == 0 {
-		t.Fatal(info, err)
+		t.Fatalf("stat of the segment returned %v, %v; want a file that is not empty", info, err)
 	}
 	u.serves(t, path)
 }
 
-// appendEntry adds a command to the log of a stopped node, as a version of
-// leasehold would that knows it. It returns its index.
+// appendEntry appends an encoded command to the log of a stopped node, as a newer version of
+// leasehold might have done. It returns the index of the entry.
 func appendEntry(t *testing.T, path string, data []byte) uint64 {
 	t.Helper()
 	s := open(t, path)
@@ -427,9 +433,8 @@ func appendEntry(t *testing.T, path string, data []byte) uint64 {
 	return entry.Index
 }
 
-// A node whose log has a command that it does not know stops and says what to do,
-// each time it is started: to pass over the command would be to part from the
-// nodes that know it.
+// A node that cannot decode a command in its log stops with an explanation, on every start. If it
+// skipped the command, its state would diverge from the nodes that applied it.
 func TestServe_UnknownCommand_Stops(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -443,14 +448,14 @@ func TestServe_UnknownCommand_Stops(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			u := useOnce(t, 2)
+			u := newUsedDir(t, 2)
 			index := appendEntry(t, u.path, tt.data)
 			for range 3 {
-				s := begin(t, u.path, u.address)
-				s.refused(t, exitError, fmt.Sprintf("leasehold: log entry %d cannot be applied: ", index))
-				s.refused(t, exitError, tt.want)
+				s := startAsync(t, u.path, u.address)
+				s.expectFailure(t, exitError, fmt.Sprintf("leasehold: log entry %d cannot be applied: ", index))
+				s.expectFailure(t, exitError, tt.want)
 			}
-			// All that was there before is there still, and can be looked at.
+			// The earlier entries are intact, and inspect can still show them.
 			r := run(t, "", "inspect", "--json", "--data", u.path)
 			var in inspection
 			if err := json.Unmarshal([]byte(r.stdout), &in); r.code != exitDone || err != nil {

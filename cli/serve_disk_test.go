@@ -16,8 +16,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// mount makes a small file system in memory. Only root may; elsewhere the test
-// is skipped, and says so.
+// mount mounts a small tmpfs and returns its path. Mounting requires root, so the test is skipped
+// otherwise.
 func mount(t *testing.T, size string) string {
 	t.Helper()
 	path := t.TempDir()
@@ -25,7 +25,8 @@ func mount(t *testing.T, size string) string {
 		t.Skipf("NOT TESTED: a full or read-only disk, since nothing can be mounted here: %v", err)
 	}
 	t.Cleanup(func() {
-		// Raft leaves the file of a failed snapshot open until the garbage is collected.
+		// Unmount lazily, because Raft keeps the file of a failed snapshot open until garbage
+		// collection.
 		if err := syscall.Unmount(path, syscall.MNT_DETACH); err != nil {
 			t.Errorf("unmount: %v", err)
 		}
@@ -40,7 +41,7 @@ func remount(t *testing.T, path string, flags uintptr, data string) {
 	}
 }
 
-// fill leaves no room on the disk, and gives a function that makes room again.
+// fill uses up all free space on the disk, and returns a function that frees the space again.
 func fill(t *testing.T, disk string) (free func()) {
 	t.Helper()
 	name := filepath.Join(disk, "other")
@@ -64,12 +65,12 @@ func fill(t *testing.T, disk string) (free func()) {
 	}
 }
 
-// A disk that cannot be written to is refused, be the folder fresh or not, and
-// serves again when it can.
+// A node refuses to start on a read-only disk, whether its directory is used, empty or missing. It
+// starts once the disk is writable again.
 func TestServe_ReadOnlyDisk_Refuses(t *testing.T) {
 	t.Parallel()
 	disk := mount(t, "8m")
-	u := useOnce(t, 3)
+	u := newUsedDir(t, 3)
 	path := filepath.Join(disk, "data")
 	if err := os.CopyFS(path, os.DirFS(u.path)); err != nil {
 		t.Fatal(err)
@@ -80,20 +81,21 @@ func TestServe_ReadOnlyDisk_Refuses(t *testing.T) {
 	}
 	before := contents(t, path)
 	remount(t, disk, syscall.MS_RDONLY, "")
-	begin(t, path, u.address).refused(t, exitError, "data directory "+path+": open raft.db: read-only file system")
-	begin(t, empty, u.address).refused(t, exitError, "data directory "+empty+": create raft.db: read-only file system")
+	startAsync(t, path, u.address).expectFailure(t, exitError, "data directory "+path+": open raft.db: read-only file system")
+	startAsync(t, empty, u.address).expectFailure(t, exitError, "data directory "+empty+": create raft.db: read-only file system")
 	absent := filepath.Join(disk, "absent")
-	begin(t, absent, u.address).refused(t, exitError, "data directory "+absent+": create the directory: read-only file system")
+	startAsync(t, absent, u.address).expectFailure(t, exitError, "data directory "+absent+": create the directory: read-only file system")
 	remount(t, disk, 0, "")
 	before.unchanged(t, path)
 	u.serves(t, path)
 }
 
-// The same for a disk without room.
+// A node refuses to start on a full disk, and leaves its directory intact. It starts once there is
+// free space.
 func TestServe_FullDisk_Refuses(t *testing.T) {
 	t.Parallel()
 	disk := mount(t, "8m")
-	u := useOnce(t, 3)
+	u := newUsedDir(t, 3)
 	path := filepath.Join(disk, "data")
 	if err := os.CopyFS(path, os.DirFS(u.path)); err != nil {
 		t.Fatal(err)
@@ -103,14 +105,14 @@ func TestServe_FullDisk_Refuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	free := fill(t, disk)
-	s := begin(t, path, u.address)
-	s.refused(t, exitError, "no space left on device")
+	s := startAsync(t, path, u.address)
+	s.expectFailure(t, exitError, "no space left on device")
 	if !strings.Contains(s.stderr.String(), "data directory "+path+": ") {
-		t.Errorf("it does not name the folder %s", path)
+		t.Errorf("the error does not name the directory %s", path)
 	}
-	begin(t, empty, u.address).refused(t, exitError, "data directory "+empty+": create raft.db: no space left on device")
+	startAsync(t, empty, u.address).expectFailure(t, exitError, "data directory "+empty+": create raft.db: no space left on device")
 	if left := contents(t, empty); len(left) != 0 {
-		t.Errorf("it leaves %d files behind", len(left))
+		t.Errorf("the failed start left %d files in the empty directory", len(left))
 	}
 	free()
 	sameState(t, path, u.path)
@@ -118,18 +120,19 @@ func TestServe_FullDisk_Refuses(t *testing.T) {
 	start(t, empty, u.address).stop(t)
 }
 
-// A snapshot for which there is no room leaves what room there was, since the log needs it.
-func TestSnapshots_NoRoom_LeaveIt(t *testing.T) {
+// A snapshot that fails on a full disk must free the space that it used, because the log needs that
+// space.
+func TestSnapshots_FailedOnAFullDisk_FreeTheirSpace(t *testing.T) {
 	t.Parallel()
 	disk := mount(t, "3m")
 	s := open(t, filepath.Join(disk, "data"))
 	defer s.Close()
 	free := func() uint64 {
-		var of syscall.Statfs_t
-		if err := syscall.Statfs(disk, &of); err != nil {
+		var stat syscall.Statfs_t
+		if err := syscall.Statfs(disk, &stat); err != nil {
 			t.Fatal(err)
 		}
-		return of.Bfree
+		return stat.Bfree
 	}
 	before := free()
 	_, transport := raft.NewInmemTransport("")
@@ -145,17 +148,16 @@ func TestSnapshots_NoRoom_LeaveIt(t *testing.T) {
 	}
 	sink.Cancel()
 	if after := free(); after != before {
-		t.Errorf("%d blocks are free, there were %d", after, before)
+		t.Errorf("%d blocks are free after the failed snapshot, want %d as before", after, before)
 	}
 }
 
-// When the disk of a leader fills up, it answers what it can and says why it
-// cannot do the rest, and every grant that it has answered is there when there
-// is room again and it has been restarted.
+// When the leader's disk fills up, the node exits and reports the cause. After space is freed and
+// the node is restarted, it has every grant that it acknowledged.
 func TestServe_DiskFillsUp_LosesNothing(t *testing.T) {
 	t.Parallel()
 	disk := mount(t, "3m")
-	u := used{path: filepath.Join(disk, "data"), address: dead(t)}
+	u := usedDir{path: filepath.Join(disk, "data"), address: unusedAddress(t)}
 	s := start(t, u.path, u.address)
 	value := strings.Repeat("v", 4000)
 	var refusal error
@@ -172,19 +174,19 @@ func TestServe_DiskFillsUp_LosesNothing(t *testing.T) {
 		u.grants = append(u.grants, g)
 	}
 	if refusal == nil {
-		t.Fatal("the disk was never full; this test shows nothing")
+		t.Fatal("no acquire failed, so the disk never filled up")
 	}
 	t.Logf("%d grants, then: %v", len(u.grants), refusal)
 	select {
 	case <-s.ended:
-		s.refused(t, exitError, "no space left on device")
+		s.expectFailure(t, exitError, "no space left on device")
 	case <-time.After(testTimeout):
-		t.Error("it goes on")
+		t.Error("the node kept running on a full disk")
 		s.cancel()
 		s.wait(t)
 	}
-	s.plain(t)
-	t.Logf("the node says:\n%s", s.stderr.String())
+	s.expectNoStackTrace(t)
+	t.Logf("the node's stderr:\n%s", s.stderr.String())
 	free()
 	u.serves(t, u.path)
 }

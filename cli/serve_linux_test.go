@@ -17,9 +17,9 @@ import (
 	"leasehold/internal/localcluster"
 )
 
-// Who manages services sends a TERM, and wants to see that all went well.
-// A person who interrupts a node stops the script around it as well.
-func TestServe_EndsByAnInterrupt(t *testing.T) {
+// A service manager stops a node with SIGTERM and expects exit code 0. After SIGINT the node
+// reports the signal instead, so that Ctrl-C also stops a script that started the node.
+func TestServe_ExitCodeAfterASignal(t *testing.T) {
 	t.Parallel()
 	for sig, want := range map[syscall.Signal]int{
 		syscall.SIGTERM: exitDone, syscall.SIGINT: exitSignal + int(syscall.SIGINT),
@@ -28,14 +28,14 @@ func TestServe_EndsByAnInterrupt(t *testing.T) {
 		p.logs(t, "serving", 1)
 		p.signal(t, sig)
 		if code := p.code(t); code != want {
-			t.Errorf("after %v it ended with %d, want %d", sig, code, want)
+			t.Errorf("after %v the node exited with %d, want %d", sig, code, want)
 		}
 	}
 }
 
-// Clients with more idle connections than a node may have files open do not keep the others
-// from electing a leader.
-func TestServe_ManyIdleClients_AnotherLeads(t *testing.T) {
+// Clients open more idle connections than the nodes' limit of open files allows. The followers must
+// still be able to elect a new leader.
+func TestServe_IdleConnectionsDoNotPreventAnElection(t *testing.T) {
 	t.Parallel()
 	const files = 100
 	x := newTrio(t)
@@ -68,7 +68,7 @@ func serveArguments(t *testing.T, more ...string) []string {
 	return append(localcluster.ServeArgs(members[0], filepath.Join(t.TempDir(), "n1"), members), more...)
 }
 
-// logs waits until the process has written the text to its stderr that many times.
+// logs waits until the text has appeared on the stderr of the process the given number of times.
 func (p *process) logs(t *testing.T, text string, times int) {
 	t.Helper()
 	for late := time.After(testTimeout); strings.Count(p.stderr.String(), text) < times; {
@@ -121,7 +121,7 @@ func TestService_ExplainsMissingFlags(t *testing.T) {
 		env := map[string]string{socketVariable: socket}
 		code := Run(t.Context(), []string{"leasehold", "serve", "--data", "d"}, &out, &out, func(name string) string { return env[name] })
 		if code != exitUsage || strings.Contains(out.String(), "byte-order mark") != want {
-			t.Errorf("with socket %q: exit code %d, %s", socket, code, &out)
+			t.Errorf("with socket %q: got exit code %d, want a usage error that mentions a byte-order mark only under systemd: %s", socket, code, &out)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func TestServe_HangUpReloads(t *testing.T) {
 		dir := t.TempDir()
 		keys := filepath.Join(dir, "keys")
 		addKey(t, keys, "ops", "admin")
-		flags, _ := certified(t, dir)
+		flags, _ := issueCertificate(t, dir)
 		args := append([]string{"-c", prefix + `exec "$0" "$@"`, os.Args[0]}, serveArguments(t, append(flags, "--keys", keys)...)...)
 		p := launchCommand(t, asLeasehold(""), "sh", args...)
 		p.logs(t, "serving", 1)
@@ -154,7 +154,7 @@ func TestServe_HangUpReloads(t *testing.T) {
 
 func TestServe_StopsWhenItsTerminalCloses(t *testing.T) {
 	t.Parallel()
-	x := sit(t, asLeasehold(""), os.Args[0], serveArguments(t)...)
+	x := startInTerminal(t, asLeasehold(""), os.Args[0], serveArguments(t)...)
 	x.until("serving")
 	if err := x.cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)

@@ -40,8 +40,8 @@ func TestLog_BackslashCannotEndOrExtendAField(t *testing.T) {
 	}
 }
 
-// A node collects garbage less often, within a limit, unless its environment says how often or
-// how much.
+// By default, a node raises GOGC to 400 and sets a memory limit. It changes neither if the
+// environment sets GOGC or GOMEMLIMIT.
 func TestRelaxGarbageCollector(t *testing.T) {
 	t.Cleanup(func() {
 		debug.SetGCPercent(100)
@@ -58,12 +58,13 @@ func TestRelaxGarbageCollector(t *testing.T) {
 		})
 		limited := debug.SetMemoryLimit(-1) < math.MaxInt64
 		if got := debug.SetGCPercent(100); got != percent || limited != (percent == 400) {
-			t.Errorf("with %s set: GOGC %d, limited %v", set, got, limited)
+			t.Errorf("with %s set: got GOGC %d and limited=%v, want %d and %v", set, got, limited, percent, percent == 400)
 		}
 	}
 }
 
-// The limit is half of the container, or of the machine if that is smaller or there is none.
+// The limit is half of the container's memory. It is half of the machine's memory if that is less,
+// or if the container's limit is unknown.
 func TestMemoryLimit(t *testing.T) {
 	none := func() (uint64, error) { return 0, memlimit.ErrNoLimit }
 	broken := func() (uint64, error) { return 0, errors.New("no cgroup") }
@@ -100,9 +101,9 @@ func TestDefaultQuota_FollowsGOMEMLIMIT(t *testing.T) {
 	}
 }
 
-// The first node of three has started as far as systemd is concerned, and says for whom it
-// waits. Were it to wait for a leader before that, systemd would kill it in the end.
-func TestServe_TellsSystemd(t *testing.T) {
+// The first of three nodes reports READY to systemd immediately, and then reports which members it
+// is waiting for. If it waited for a leader first, systemd's start timeout would kill it.
+func TestServe_NotifiesSystemdBeforeThereIsALeader(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "leasehold-") // t.TempDir may be too long for the name of a socket
 	if err != nil {
@@ -115,7 +116,7 @@ func TestServe_TellsSystemd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer systemd.Close()
-	said := func() string {
+	receive := func() string {
 		_ = systemd.SetReadDeadline(time.Now().Add(testTimeout))
 		b := make([]byte, 4096)
 		n, err := systemd.Read(b)
@@ -128,39 +129,38 @@ func TestServe_TellsSystemd(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	ended := make(chan int, 1)
-	address, second, third := dead(t), dead(t), dead(t)
+	address, second, third := unusedAddress(t), unusedAddress(t), unusedAddress(t)
 	go func() {
 		ended <- Run(ctx, []string{
 			"leasehold", "serve", "--id", "n1", "--address", address, "--data", filepath.Join(dir, "data"),
 			"--cluster", "n1=" + address + ",n2=" + second + ",n3=" + third,
 		}, io.Discard, io.Discard, func(name string) string { return map[string]string{socketVariable: socket}[name] })
 	}()
-	if first := said(); !strings.HasPrefix(first, "READY=1\nSTATUS=") {
-		t.Errorf("it says first %q", first)
+	if first := receive(); !strings.HasPrefix(first, "READY=1\nSTATUS=") {
+		t.Errorf("the first notification is %q, want READY=1 and a status", first)
 	}
 	for status := ""; !strings.Contains(status, "waiting for n2 ("+second+"), n3 ("+third+")"); {
-		status = said()
+		status = receive()
 		if !strings.HasPrefix(status, "STATUS=") {
-			t.Fatalf("it says %q", status)
+			t.Fatalf("the notification is %q, want a status", status)
 		}
 	}
 	cancel()
 	for state := ""; state != "STOPPING=1"; {
-		state = said()
+		state = receive()
 	}
 	if code := <-ended; code != exitDone {
-		t.Errorf("exit code %d", code)
+		t.Errorf("exit code %d, want %d", code, exitDone)
 	}
 }
 
-// When there is more of a log than anybody reads, lines are left out, and that is said.
-func TestNodeLog_SlowReader(t *testing.T) {
+func TestNodeLog_SlowReader_DropsLinesAndReportsIt(t *testing.T) {
 	var read output
-	begun, goOn := make(chan bool), make(chan bool)
+	begun, resume := make(chan bool), make(chan bool)
 	log := newNodeLog(writerFunc(func(line []byte) (int, error) {
 		if strings.HasPrefix(string(line), "first") {
 			close(begun)
-			<-goOn
+			<-resume
 		}
 		return read.Write(line)
 	}))
@@ -169,18 +169,18 @@ func TestNodeLog_SlowReader(t *testing.T) {
 	for i := range logLines + 7 {
 		fmt.Fprintln(log, "line", i)
 	}
-	close(goOn)
+	close(resume)
 	for late := time.After(testTimeout); !strings.Contains(read.String(), fmt.Sprintln("line", logLines-1)); {
 		select {
 		case <-late:
-			t.Fatalf("it wrote %q", read.String())
+			t.Fatalf("timed out waiting for the buffered lines; the log is %q", read.String())
 		case <-time.After(time.Millisecond):
 		}
 	}
 	fmt.Fprintln(log, "last")
 	log.close()
 	if text := read.String(); !strings.HasSuffix(text, "7 log lines were dropped here, because the log was not read fast enough\nlast\n") {
-		t.Errorf("it ends with %q", text[max(0, len(text)-200):])
+		t.Errorf("the log ends with %q, want a note about 7 dropped lines and then the last line", text[max(0, len(text)-200):])
 	}
 }
 

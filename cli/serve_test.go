@@ -15,7 +15,7 @@ import (
 	"leasehold/cluster"
 )
 
-// parseServe returns what serve makes of a command line.
+// parseServe parses the flags of "leasehold serve" without starting a node.
 func parseServe(t *testing.T, line string) (serveFlags, error) {
 	t.Helper()
 	p := &program{stdout: io.Discard, stderr: io.Discard, env: func(string) string { return "" }}
@@ -33,8 +33,8 @@ func parseServe(t *testing.T, line string) (serveFlags, error) {
 
 const threeNodes = " --cluster n3=10.0.0.3:8001,n1=10.0.0.1:8001,n2=10.0.0.2:8001"
 
-// The defaults are those of the documentation; bind follows the address, and the
-// list may be in any order.
+// The defaults match the documentation. --bind is empty by default, which means the node's address,
+// and the --cluster list does not have to be sorted.
 func TestServe_Defaults(t *testing.T) {
 	f, err := parseServe(t, "--id n1 --address 10.0.0.1:8001 --data d"+threeNodes)
 	if err != nil {
@@ -42,16 +42,16 @@ func TestServe_Defaults(t *testing.T) {
 	}
 	if f.id != "n1" || f.address != "10.0.0.1:8001" || f.bind != "" || f.data != "d" || f.store != "wal" || len(f.members) != 3 ||
 		f.members[0] != (cluster.Peer{ID: "n3", Address: "10.0.0.3:8001"}) {
-		t.Errorf("%+v", f)
+		t.Errorf("got %+v, want the given identity and members, no bind address and the store wal", f)
 	}
 	if f.minTTL != 100*time.Millisecond || f.maxTTL != 24*time.Hour || f.maxLeases != 1_000_000 ||
 		f.heartbeatTimeout != 500*time.Millisecond || f.electionTimeout != 500*time.Millisecond ||
 		f.snapshotThreshold != 8192 || f.snapshotInterval != 30*time.Second || f.trailingLogs != 10240 || f.logLevel != "info" {
-		t.Errorf("%+v", f)
+		t.Errorf("got %+v, want the documented default limits and timeouts", f)
 	}
 }
 
-// Each flag ends up in its own field.
+// Each flag sets its own field of serveFlags.
 func TestServe_EveryFlagIsRead(t *testing.T) {
 	f, err := parseServe(t, "--id n1 --address h:1 --bind 0.0.0.0:2 --data d --log-store bolt --min-ttl 1s --max-ttl 2s --max-leases 3 --max-registers 10 --max-state-bytes 11MiB "+
 		"--heartbeat-timeout 4s --election-timeout 5s --fast-failover=false --snapshot-threshold 6 --snapshot-interval 7s --trailing-logs 8 --tls-cert c --tls-key p --tls-ca a --keys k --insecure --lab --lab-seed 9 --log-level warn")
@@ -75,8 +75,8 @@ func TestServe_FastFailoverIsOnUnlessTurnedOff(t *testing.T) {
 	}
 }
 
-// A command line that cannot be right is refused, with both sides of a
-// contradiction in the message.
+// An invalid command line is a usage error. If two values contradict each other, the message names
+// both.
 func TestServe_UsageErrors(t *testing.T) {
 	own := "--id n1 --address 10.0.0.1:8001 --data d "
 	for _, tt := range []struct{ line, want string }{
@@ -125,26 +125,27 @@ func (h hostsFile) LookupHost(_ context.Context, host string) ([]string, error) 
 
 func TestBindWarning_OnlyIfRemotePeersCannotReachTheNode(t *testing.T) {
 	hosts := hostsFile{"host1": "127.0.1.1", "host2": "10.0.0.2", "alias": "127.0.0.1 ::1"}
-	founders := []cluster.Peer{{ID: "n1", Address: "host1:8001"}, {ID: "n2", Address: "host2:8002"}}
+	members := []cluster.Peer{{ID: "n1", Address: "host1:8001"}, {ID: "n2", Address: "host2:8002"}}
 	for name, c := range map[string]struct {
 		flags serveFlags
 		bound string
 		warns bool
 	}{
-		"remote initial member": {serveFlags{address: "host1:8001", members: founders}, "127.0.1.1:8001", true},
+		"remote initial member": {serveFlags{address: "host1:8001", members: members}, "127.0.1.1:8001", true},
 		"remote member to join": {serveFlags{address: "host1:8001", join: []string{"host2:8002"}}, "127.0.1.1:8001", true},
 		"local peers":           {serveFlags{address: "host1:8001", join: []string{"alias:8002"}}, "127.0.1.1:8001", false},
-		"public address":        {serveFlags{address: "host1:8001", members: founders}, "10.0.0.1:8001", false},
-		"explicit bind":         {serveFlags{address: "host1:8001", bind: "127.0.0.1:9", members: founders}, "127.0.0.1:9", false},
+		"public address":        {serveFlags{address: "host1:8001", members: members}, "10.0.0.1:8001", false},
+		"explicit bind":         {serveFlags{address: "host1:8001", bind: "127.0.0.1:9", members: members}, "127.0.0.1:9", false},
 	} {
 		if got := c.flags.bindWarning(t.Context(), c.bound, hosts); strings.Contains(got, "--bind 0.0.0.0:8001") != c.warns {
-			t.Errorf("%s: the warning is %q", name, got)
+			t.Errorf("%s: the warning is %q; want advice to use --bind: %v", name, got, c.warns)
 		}
 	}
 }
 
-// Nodes that others can reach without TLS or keys say so.
-func TestServe_Exposure(t *testing.T) {
+// A node that other machines can reach warns unless it has both TLS and API keys, or runs with
+// --insecure.
+func TestServe_WarnsIfReachableWithoutTLSOrKeys(t *testing.T) {
 	for line, warns := range map[string]bool{
 		"--address 127.0.0.1:8001":                                             false,
 		"--address localhost:8001":                                             false,
@@ -152,7 +153,7 @@ func TestServe_Exposure(t *testing.T) {
 		"--address 127.0.0.1:8001 --bind 0.0.0.0:8001":                         true,
 		"--address 127.0.0.1:8001 --bind :8001":                                true,
 		"--address 10.0.0.1:8001":                                              true,
-		"--address n1.example:8001 --bind 127.0.0.1:8001":                      true, // by a proxy
+		"--address n1.example:8001 --bind 127.0.0.1:8001":                      true, // reachable through a proxy
 		"--address 10.0.0.1:8001 --insecure":                                   false,
 		"--address 10.0.0.1:8001 --keys k":                                     true,
 		"--address 10.0.0.1:8001 --tls-cert c --tls-key k --tls-ca a":          true,
@@ -164,7 +165,7 @@ func TestServe_Exposure(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := f.exposure(); (got != "") != warns {
-			t.Errorf("%s: it says %q", line, got)
+			t.Errorf("%s: the warning is %q; want a warning: %v", line, got, warns)
 		}
 	}
 }

@@ -22,13 +22,13 @@ import (
 	"leasehold/transport/memory"
 )
 
-// certified makes a certificate by the command line, and gives the flags of a node with it
-// and a client that trusts it.
-func certified(t *testing.T, folder string) (flags []string, trusting *tls.Config) {
+// issueCertificate creates a certificate with "leasehold cert". It returns the flags for a node
+// that uses the certificate, and a TLS configuration for a client that trusts it.
+func issueCertificate(t *testing.T, dir string) (flags []string, trusting *tls.Config) {
 	t.Helper()
-	cert := filepath.Join(folder, "127.0.0.1.pem")
-	run(t, "", "cert", "--out", folder, "127.0.0.1").expect(t, exitDone, cert+"\n", "")
-	ca := filepath.Join(folder, "ca.pem")
+	cert := filepath.Join(dir, "127.0.0.1.pem")
+	run(t, "", "cert", "--out", dir, "127.0.0.1").expect(t, exitDone, cert+"\n", "")
+	ca := filepath.Join(dir, "ca.pem")
 	var cfg client.Config
 	if err := (&credentials{ca: ca}).addTo(t.Context(), &cfg, func(string) string { return "" }); err != nil {
 		t.Fatal(err)
@@ -36,14 +36,14 @@ func certified(t *testing.T, folder string) (flags []string, trusting *tls.Confi
 	return []string{"--tls-cert", cert, "--tls-key", strings.TrimSuffix(cert, ".pem") + "-key.pem", "--tls-ca", ca}, cfg.TLS
 }
 
-// Commands reach a node with TLS by --ca, and learn what is missing without it.
-func TestTLS(t *testing.T) {
+// With --ca, commands can reach a node that uses TLS. Without it, the error says what is missing.
+func TestTLS_CommandsNeedTheCA(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	flags, _ := certified(t, folder)
-	s := begin(t, filepath.Join(t.TempDir(), "data"), dead(t), flags...)
+	dir := t.TempDir()
+	flags, _ := issueCertificate(t, dir)
+	s := startAsync(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), flags...)
 	s.until(t, "it serves", func() bool { return strings.Contains(s.stderr.String(), "serving") })
-	ca := " --ca " + filepath.Join(folder, "ca.pem")
+	ca := " --ca " + filepath.Join(dir, "ca.pem")
 	for _, tt := range []struct {
 		line           string
 		code           int
@@ -54,7 +54,7 @@ func TestTLS(t *testing.T) {
 		{"status", exitError, "refuses", "tls_required: "},
 		{"status" + ca, exitDone, "leader", ""},
 		{"list --ca none", exitUsage, "", "--ca: open none"},
-		{"list --ca " + filepath.Join(folder, "ca-key.pem"), exitUsage, "", "contains no PEM certificate"},
+		{"list --ca " + filepath.Join(dir, "ca-key.pem"), exitUsage, "", "contains no PEM certificate"},
 		{"list --timeout TIME --server https://" + s.address, exitUnavailable, "", "unknown authority"},
 		{"bench --clients 1 --duration TIME --warmup 0s" + ca, exitDone, "ops/s", ""},
 		{"stopwatch --for TIME" + ca, exitDone, "leads in term", ""},
@@ -64,8 +64,8 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// renewUntil has client i renew a lease of its own without a pause. Some shake hands anew
-// each time.
+// renewUntil acquires a lease for client i and renews it continuously until ctx ends. Every tenth
+// client closes its connections after each renewal, which forces new TLS handshakes.
 func renewUntil(ctx context.Context, t *testing.T, cfg client.Config, i int) {
 	cl, err := client.NewAPI(cfg)
 	if err != nil {
@@ -81,18 +81,18 @@ func renewUntil(ctx context.Context, t *testing.T, cfg client.Config, i int) {
 		}
 	}
 	if ctx.Err() == nil {
-		t.Errorf("%s: %v", name, err)
+		t.Errorf("a request for %s failed: %v", name, err)
 	}
 	cl.Close()
 }
 
-// A new certificate is served without a restart, and no request fails meanwhile. A pair of
-// which one file is still the old one changes nothing.
-func TestTLS_Renewal(t *testing.T) {
+// A node serves a new certificate without a restart, and no request fails during the change. While
+// only the key file has been replaced, the node keeps the old certificate.
+func TestTLS_ReloadsTheCertificateWithoutFailedRequests(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	flags, trusting := certified(t, folder)
-	s := begin(t, filepath.Join(t.TempDir(), "data"), dead(t), flags...)
+	dir := t.TempDir()
+	flags, trusting := issueCertificate(t, dir)
+	s := startAsync(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), flags...)
 	s.until(t, "it serves", func() bool { return strings.Contains(s.stderr.String(), "serving") })
 	serial := func() string {
 		c, err := tls.Dial("tcp", s.address, trusting)
@@ -111,15 +111,15 @@ func TestTLS_Renewal(t *testing.T) {
 		})
 	}
 
-	next := t.TempDir() // by the same authority
-	if err := os.CopyFS(next, os.DirFS(folder)); err != nil {
+	next := t.TempDir() // the new certificate is signed by the same CA
+	if err := os.CopyFS(next, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
 	}
-	certified(t, next)
+	issueCertificate(t, next)
 	renew := func(name string) {
 		data, err := os.ReadFile(filepath.Join(next, name))
 		if err == nil {
-			err = os.WriteFile(filepath.Join(folder, name), data, 0o600)
+			err = os.WriteFile(filepath.Join(dir, name), data, 0o600)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -127,11 +127,11 @@ func TestTLS_Renewal(t *testing.T) {
 	}
 	before := serial()
 	renew("127.0.0.1-key.pem")
-	s.until(t, "it complains of half a pair", func() bool {
+	s.until(t, "it reports that the key does not match the certificate", func() bool {
 		return strings.Contains(s.stderr.String(), "cannot reload the certificates; the previous certificates stay in use")
 	})
 	if got := serial(); got != before {
-		t.Errorf("with half a new pair the certificate is %s, was %s", got, before)
+		t.Errorf("with only the key replaced, the certificate has the serial number %s, want the old number %s", got, before)
 	}
 	renew("127.0.0.1.pem")
 	s.until(t, "it serves the new certificate", func() bool { return serial() != before })
@@ -164,11 +164,11 @@ func TestServe_NotReadyAfterItsChainExpires(t *testing.T) {
 		defer node.Close()
 		time.Sleep(4 * time.Second)
 		if err := node.Ready(); err != nil {
-			t.Errorf("before the expiry: %v", err)
+			t.Errorf("before the expiry, Ready returned %v, want nil", err)
 		}
 		time.Sleep(2 * time.Second)
 		if err := node.Ready(); err == nil || !strings.Contains(err.Error(), "expired") {
-			t.Errorf("after the expiry: %v", err)
+			t.Errorf("after the expiry, Ready returned %v, want an error about the expiry", err)
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 func TestExec_Slots(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	job := func(flags ...string) *process {
 		const script = `echo $LEASEHOLD_NAME $LEASEHOLD_SLOT $((LEASEHOLD_TOKEN - LEASEHOLD_GENERATION > 0)); exec sleep 100`
 		return launch(t, s.address, append(append([]string{"exec", "--ttl", "1h"}, flags...), "db", "--", "sh", "-c", script)...)
@@ -56,7 +56,7 @@ func TestSlots_BadInputIsAUsageError(t *testing.T) {
 		"acquire --shared " + strings.Repeat("a", 251): "at most 250 bytes",
 		"get db~01":                                    "without leading zeros",
 	} {
-		run(t, dead(t), strings.Fields(args)...).expect(t, exitUsage, "", want)
+		run(t, unusedAddress(t), strings.Fields(args)...).expect(t, exitUsage, "", want)
 	}
 }
 
@@ -66,14 +66,14 @@ func acquireSlot(t *testing.T, s *server) string {
 	r := run(t, s.address, "acquire", "--slots", "2", "--holder", "c", "--ttl", "1h", "--json", "db")
 	var g wire.Grant
 	if err := json.Unmarshal([]byte(r.stdout), &g); err != nil {
-		t.Fatalf("%v: %+v", err, r)
+		t.Fatalf("decode the grant: %v in %+v", err, r)
 	}
 	return number(g.Token)
 }
 
 func TestSlots_TokenWithTheWrongName_PointsToItsSlot(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	acquireSlot(t, s)
 	token := acquireSlot(t, s)
 	for _, command := range []string{"release --holder c", "renew --holder c", "revoke --reason stuck"} {
@@ -91,7 +91,7 @@ func TestSlots_TokenWithTheWrongName_PointsToItsSlot(t *testing.T) {
 
 func TestSlots_Refusal_SaysHowToFindTheHolders(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	acquireSlot(t, s)
 	for _, line := range []string{"acquire --slots 1 db", "acquire db", "acquire --wait 10ms db", "exec --slots 1 db -- true"} {
 		expectLine(t, s.address, line, exitNotAcquired, "", "run: leasehold list --prefix 'db~'\n")
@@ -100,7 +100,7 @@ func TestSlots_Refusal_SaysHowToFindTheHolders(t *testing.T) {
 
 func TestSlots_Get_ReportsAReleaseOnce(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	expectLine(t, s.address, "release --holder c --token "+acquireSlot(t, s)+" db~1", exitDone, "", "")
 	if r := run(t, s.address, "get", "db~1"); strings.Count(r.stdout, "released") != 1 {
 		t.Errorf("want one line about the release:\n%s", r.stdout)
@@ -109,7 +109,7 @@ func TestSlots_Get_ReportsAReleaseOnce(t *testing.T) {
 
 func TestSlots_Refusal_NamesItsCause(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	expectLine(t, s.address, "acquire --slots 2 --ttl 1h --lock-delay 1m db", exitDone, "db~1", "")
 	acquireSlot(t, s)
 	expectLine(t, s.address, "acquire --slots 2 db", exitNotAcquired, "", "with a limit of 2, all slots are in use (2 held);")
@@ -124,7 +124,7 @@ func TestSlots_Refusal_NamesItsCause(t *testing.T) {
 
 func TestSlots_ListAndGet_ShowTheQueue(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	acquireSlot(t, s)
 	launch(t, s.address, "acquire", "--wait", "5m", "--holder", "carol", "db")
 	s.until(t, "the writer waits", func() bool { return s.lease(t, "db").Waiters == 1 })
@@ -134,7 +134,7 @@ func TestSlots_ListAndGet_ShowTheQueue(t *testing.T) {
 
 func TestSlots_Register_ExplainsWhyALiveHolderIsRefused(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	first, second := acquireSlot(t, s), acquireSlot(t, s) // The first token is also the generation.
 	const advice = "stale until all its slots have been free; nothing was written\n"
 	put := "register put r value --token "
@@ -151,7 +151,7 @@ func TestSlots_Register_ExplainsWhyALiveHolderIsRefused(t *testing.T) {
 
 func TestSlots_RenewManyAndBatch_NameTheSlotOfAToken(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	grant := `"name":"db","token":` + acquireSlot(t, s)
 	for path, body := range map[string]string{
 		"/v1/renew-many": `{"holder":"c","renewals":[{` + grant + `}]}`,
@@ -171,7 +171,7 @@ func TestSlots_RenewManyAndBatch_NameTheSlotOfAToken(t *testing.T) {
 
 func TestElect_Slots(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	expectSuffix := func(p *process, want string) {
 		t.Helper()
 		if got := p.line(t); !strings.HasSuffix(got, want) {

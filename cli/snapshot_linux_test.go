@@ -16,7 +16,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// grants makes n grants, by several clients at the same time, and returns their tokens in order.
+// grants acquires n grants with ten concurrent clients, and returns their tokens in ascending
+// order.
 func (x *trio) grants(n int) (tokens []uint64) {
 	x.t.Helper()
 	var mu sync.Mutex // guards tokens
@@ -27,7 +28,7 @@ func (x *trio) grants(n int) (tokens []uint64) {
 			for range n / 10 {
 				g, err := x.API.Acquire(x.t.Context(), wire.AcquireRequest{Name: name, Holder: holder, TTLMillis: 60_000, Reclaim: true})
 				if err != nil {
-					x.t.Errorf("%s: %v", name, err)
+					x.t.Errorf("acquire %s: %v", name, err)
 					return
 				}
 				mu.Lock()
@@ -39,13 +40,13 @@ func (x *trio) grants(n int) (tokens []uint64) {
 	clients.Wait()
 	slices.Sort(tokens)
 	if len(slices.Compact(slices.Clone(tokens))) != n {
-		x.t.Fatalf("%d grants, want %d, each with a token of its own", len(tokens), n)
+		x.t.Fatalf("%d grants, want %d, all with different tokens", len(tokens), n)
 	}
 	return tokens
 }
 
-// agree waits until the three nodes vote and have applied the same entries, and fails the
-// test unless they have the same state then.
+// agree waits until all three nodes are voters and have the same applied index. It fails the test
+// unless their state hashes are then equal.
 func (x *trio) agree() {
 	x.t.Helper()
 	deadline := time.After(testTimeout)
@@ -62,16 +63,16 @@ func (x *trio) agree() {
 		select {
 		case <-again.C:
 		case <-deadline:
-			x.t.Fatalf("the nodes do not come together: %d vote, they are at %v", voters, indexes)
+			x.t.Fatalf("the nodes did not converge: %d voters and the applied indexes %v, want 3 voters at one index", voters, indexes)
 		}
 	}
 }
 
-// view returns the number of voters, and where the nodes are and with which state. One that
-// does not answer is at 0.
+// view returns the number of voters, and the sets of the nodes' applied indexes and state hashes. A
+// node that does not respond counts as index 0.
 func (x *trio) view() (voters int, indexes map[uint64]bool, hashes map[string]bool) {
 	indexes, hashes = make(map[uint64]bool), make(map[string]bool)
-	members, _ := x.API.Cluster(x.t.Context()) // first, so that all who are at one index know them
+	members, _ := x.API.Cluster(x.t.Context()) // read first, so that the indexes below are at least as recent
 	for _, m := range members.Members {
 		if m.Suffrage == "voter" {
 			voters++
@@ -84,10 +85,10 @@ func (x *trio) view() (voters int, indexes map[uint64]bool, hashes map[string]bo
 	return voters, indexes, hashes
 }
 
-// A cluster is backed up while it works, goes on, and loses all its disks. Restored on one
-// node, which two others join, it grants no token again; nor does it when the first node dies
-// in its turn.
-func TestSnapshot_AllDisksLost(t *testing.T) {
+// A cluster is backed up under load, grants more leases, and then loses all its disks. The backup
+// is restored on one node, and two empty nodes join it. New tokens must be higher than all earlier
+// tokens, even after the restored node crashes.
+func TestSnapshot_AllDisksLost_TokensKeepRising(t *testing.T) {
 	t.Parallel()
 	x := newTrio(t)
 	x.start()
@@ -120,7 +121,7 @@ func TestSnapshot_AllDisksLost(t *testing.T) {
 	after := x.grants(100)
 	x.agree()
 	if after[0] <= highest || b.Index >= highest {
-		t.Errorf("tokens begin again at %d, after %d; the backup was of %d", after[0], highest, b.Index)
+		t.Errorf("the first token after the restore is %d, the highest earlier token is %d, and the backup has index %d; want these three in descending order", after[0], highest, b.Index)
 	}
 
 	first.Kill()
@@ -128,21 +129,21 @@ func TestSnapshot_AllDisksLost(t *testing.T) {
 	x.must(first.Start())
 	x.agree()
 	if again[0] <= after[len(after)-1] {
-		t.Errorf("tokens begin again at %d, after %d", again[0], after[len(after)-1])
+		t.Errorf("the first token after the crash is %d, want more than %d", again[0], after[len(after)-1])
 	}
 	_, err := x.API.Renew(t.Context(), wire.RenewRequest{Name: "jobs/0", Holder: "h0", Token: highest})
 	if !errors.Is(err, client.ErrLost) {
-		t.Errorf("a holder from before renews: %v", err)
+		t.Errorf("renewing a grant from before the restore returned %v, want ErrLost", err)
 	}
 }
 
 func TestSnapshot_DashIsAStandardStream(t *testing.T) {
 	t.Parallel()
-	s := alone(t)
+	s := startSingleNode(t)
 	held := s.acquire(t, "jobs/a")
 	p := launchCommand(t, asLeasehold(s.address), "sh", "-c", `"$0" snapshot save - | "$0" snapshot inspect -`, os.Args[0])
 	if line, code := p.line(t), p.code(t); code != exitDone || !strings.Contains(line, held.ClusterID) || !strings.Contains(p.stderr.String(), held.ClusterID) {
-		t.Errorf("exit code %d, first line %q", code, line)
+		t.Errorf("got exit code %d and the first line %q, want 0 and the cluster ID %s", code, line, held.ClusterID)
 	}
 }
 
@@ -153,11 +154,11 @@ func TestSnapshot_ReplacedFileKeepsItsOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := os.Chown(file, 1234, 4321); err != nil {
-		t.Skipf("NOT TESTED: only root can give a file away: %v", err)
+		t.Skipf("NOT TESTED: only root can change the owner of a file: %v", err)
 	}
-	save(t, alone(t).address, file)
+	save(t, startSingleNode(t).address, file)
 	var stat syscall.Stat_t
 	if err := syscall.Stat(file, &stat); err != nil || stat.Uid != 1234 || stat.Gid != 4321 || stat.Mode&0o777 != 0o640 {
-		t.Errorf("the backup belongs to %d:%d with mode %o, error %v", stat.Uid, stat.Gid, stat.Mode&0o777, err)
+		t.Errorf("the backup belongs to %d:%d with mode %o (error %v), want 1234:4321 and 640", stat.Uid, stat.Gid, stat.Mode&0o777, err)
 	}
 }

@@ -17,39 +17,40 @@ import (
 	"leasehold/lease"
 )
 
-// save writes a backup, and fails the test unless inspect shows the same of it.
+// save writes a backup, and fails the test unless "snapshot inspect" prints the same description as
+// "snapshot save".
 func save(t *testing.T, server, file string, flags ...string) (b backup) {
 	t.Helper()
 	saved := run(t, server, append([]string{"snapshot", "save", "--json", file}, flags...)...)
 	saved.expect(t, exitDone, "", "")
 	run(t, "", "snapshot", "inspect", "--json", file).expect(t, exitDone, saved.stdout, "")
 	if err := json.Unmarshal([]byte(saved.stdout), &b); err != nil {
-		t.Fatalf("%v in %q", err, saved.stdout)
+		t.Fatalf("decode the JSON output: %v in %q", err, saved.stdout)
 	}
 	return b
 }
 
-// restore makes a folder of a backup.
+// restore creates the data directory of n1 from a backup.
 func restore(t *testing.T, file, data, address string) {
 	t.Helper()
 	run(t, "", "snapshot", "restore", "--id", "n1", "--address", address, "--data", data, file).
 		expect(t, exitDone, data+" is now the data directory of n1", "")
 }
 
-// A backup is restored, and the cluster is lost and restored from the same backup again. Each
-// time the tokens go on above all earlier ones, and holders are told what happened.
+// The same backup is restored twice. Each time, new tokens are higher than all earlier tokens, and
+// earlier holders learn that their leases are lost.
 func TestSnapshot_RestoredTwice(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	file, address := filepath.Join(dir, "backup"), dead(t)
+	file, address := filepath.Join(dir, "backup"), unusedAddress(t)
 	s := start(t, filepath.Join(dir, "first"), address)
 	held := s.acquire(t, "jobs/a")
 	run(t, address, "register", "put", "--token", number(held.Token), "results", "42").expect(t, exitDone, "", "")
 	b := save(t, address, file)
 	if b.ClusterID != held.ClusterID || b.Leases != 1 || b.Registers != 1 || b.LongestTTLMillis != held.TTLMillis || b.Index <= held.Token {
-		t.Errorf("%+v of %+v", b, held)
+		t.Errorf("the backup is %+v, want one register and only the grant %+v", b, held)
 	}
-	late := s.acquire(t, "jobs/b") // the backup does not know of it
+	late := s.acquire(t, "jobs/b") // this grant is not in the backup
 	s.stop(t)
 	for _, name := range []string{"second", "third"} {
 		data := filepath.Join(dir, name)
@@ -65,38 +66,39 @@ func TestSnapshot_RestoredTwice(t *testing.T) {
 		run(t, address, "watch", "--since", number(held.Token)).expect(t, exitError, "", "compacted")
 		again := s.acquire(t, "jobs/b")
 		if again.Token <= late.Token || again.ClusterID != held.ClusterID {
-			t.Errorf("%+v after %+v", again, late)
+			t.Errorf("the grant after the restore is %+v, want the same cluster and a higher token than %+v", again, late)
 		}
 		late = again
 		s.stop(t)
 	}
 }
 
-// The folder of a stopped node gives all that it had, from its snapshot and its log, and is
-// left as it is.
-func TestSnapshot_OfAFolder(t *testing.T) {
+// A backup of a stopped node's directory includes the state from both its snapshot and its log. The
+// directory stays unchanged.
+func TestSnapshot_Save_FromAStoppedNode(t *testing.T) {
 	t.Parallel()
-	u := useWithSnapshots(t)
+	u := newUsedDirWithSnapshots(t)
 	file := filepath.Join(t.TempDir(), "backup")
 	before := contents(t, u.path)
 	b := save(t, "", file, "--data", u.path)
 	before.unchanged(t, u.path)
 	if b.Leases != len(u.grants) {
-		t.Errorf("%+v, want %d leases", b, len(u.grants))
+		t.Errorf("the backup is %+v, want %d leases", b, len(u.grants))
 	}
 	s := open(t, u.path)
 	run(t, "", "snapshot", "save", "--data", u.path, file+"2").expect(t, exitError, "", "in use by another process")
 	s.Close()
 	run(t, "", "snapshot", "save", "--data", t.TempDir(), file+"2").expect(t, exitError, "", "does not belong to a node")
 	if _, err := os.Stat(file + "2"); err == nil {
-		t.Error("it made the file")
+		t.Error("a failed save created the backup file")
 	}
 }
 
-// written is a backup of a state with one more leader, at that entry.
-func written(t *testing.T, of []byte, e lease.Entry) []byte {
+// withEntry returns a copy of a backup to which one more entry, a change of leader, was applied.
+// Tests use it to set the index and the time of a backup.
+func withEntry(t *testing.T, original []byte, e lease.Entry) []byte {
 	t.Helper()
-	state, err := cluster.ReadBackup(bytes.NewReader(of))
+	state, err := cluster.ReadBackup(bytes.NewReader(original))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,11 +110,11 @@ func written(t *testing.T, of []byte, e lease.Entry) []byte {
 	return file.Bytes()
 }
 
-// What is not a whole backup, or one from the future, is refused, and so is a folder with
-// anything in it. Nothing is written then.
+// Restore refuses a damaged or empty backup, a backup from the future, and a data directory that is
+// not empty. It writes nothing in these cases.
 func TestSnapshot_Restore_Refuses(t *testing.T) {
 	t.Parallel()
-	u, dir := useOnce(t, 3), t.TempDir()
+	u, dir := newUsedDir(t, 3), t.TempDir()
 	file, data := filepath.Join(dir, "backup"), filepath.Join(dir, "data")
 	save(t, "", file, "--data", u.path)
 	good, err := os.ReadFile(file)
@@ -135,18 +137,18 @@ func TestSnapshot_Restore_Refuses(t *testing.T) {
 		name, want string
 		content    []byte
 	}{
-		{"half of it", "the snapshot is damaged", half(good)},
+		{"truncated", "the snapshot is damaged", half(good)},
 		{"a changed byte", "the snapshot is damaged", garbage(len(good)/2, 1)(good)},
-		{"more than it", "unexpected data after the last record", append(good[:len(good):len(good)], 'x')},
-		{"nothing", "this is not a leasehold snapshot", nil},
-		{"of a node without a cluster", "the backup is empty", empty.Bytes()},
-		{"its time is in the future", "one of the clocks was wrong; pass --above", written(t, good, lease.Entry{Index: 100, Term: 2, At: tomorrow.UnixMilli()})},
-		{"its index is in the future", "one of the clocks was wrong; pass --above", written(t, good, lease.Entry{Index: uint64(tomorrow.UnixMicro()), Term: 2, At: 1})},
+		{"trailing data", "unexpected data after the last record", append(good[:len(good):len(good)], 'x')},
+		{"empty file", "this is not a leasehold snapshot", nil},
+		{"empty state", "the backup is empty", empty.Bytes()},
+		{"its time is in the future", "one of the clocks was wrong; pass --above", withEntry(t, good, lease.Entry{Index: 100, Term: 2, At: tomorrow.UnixMilli()})},
+		{"its index is in the future", "one of the clocks was wrong; pass --above", withEntry(t, good, lease.Entry{Index: uint64(tomorrow.UnixMicro()), Term: 2, At: 1})},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			attempt(tt.content).expect(t, exitError, "", tt.want)
 			if _, err := os.Stat(data); err == nil {
-				t.Error("it has made the folder")
+				t.Error("a refused restore created the data directory")
 			}
 		})
 	}
@@ -163,15 +165,15 @@ func TestSnapshot_Restore_Refuses(t *testing.T) {
 	}
 	attempt(good, "--data", other).expect(t, exitError, "", `contains "mine"`)
 	if left := contents(t, other); len(left) != 1 {
-		t.Errorf("it has written %v", left)
+		t.Errorf("after a refused restore the directory contains %v, want only the existing file", left)
 	}
-	attempt(written(t, good, lease.Entry{Index: 100, Term: 2, At: tomorrow.UnixMilli()}), "--above", "5000").expect(t, exitDone, "", "")
+	attempt(withEntry(t, good, lease.Entry{Index: 100, Term: 2, At: tomorrow.UnixMilli()}), "--above", "5000").expect(t, exitDone, "", "")
 }
 
-// A backup that breaks off, or is changed on its way, leaves the one that was there.
-func TestSnapshot_Save_KeepsTheOldOne(t *testing.T) {
+// If the download is interrupted, damaged or refused, the existing backup file stays unchanged.
+func TestSnapshot_Save_FailureKeepsTheOldBackup(t *testing.T) {
 	t.Parallel()
-	u, dir := useOnce(t, 3), t.TempDir()
+	u, dir := newUsedDir(t, 3), t.TempDir()
 	file := filepath.Join(dir, "backup")
 	save(t, "", file, "--data", u.path)
 	before := contents(t, dir)
@@ -180,7 +182,7 @@ func TestSnapshot_Save_KeepsTheOldOne(t *testing.T) {
 		name, want string
 		serve      http.HandlerFunc
 	}{
-		{"broken off", "unexpected EOF", func(w http.ResponseWriter, _ *http.Request) {
+		{"connection aborted", "unexpected EOF", func(w http.ResponseWriter, _ *http.Request) {
 			w.Write(half(good))
 			http.NewResponseController(w).Flush()
 			panic(http.ErrAbortHandler)
@@ -188,35 +190,35 @@ func TestSnapshot_Save_KeepsTheOldOne(t *testing.T) {
 		{"cut by a proxy", "the snapshot is damaged", func(w http.ResponseWriter, _ *http.Request) { w.Write(half(good)) }},
 		{"another service", "responded with 200 OK: <html>", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>") }},
 		{"refused", "forbidden", func(w http.ResponseWriter, _ *http.Request) {
-			answer(w, http.StatusForbidden, wire.Problem{Status: http.StatusForbidden, Code: "forbidden", Detail: "no"})
+			respond(w, http.StatusForbidden, wire.Problem{Status: http.StatusForbidden, Code: "forbidden", Detail: "no"})
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			run(t, handle(t, tt.serve), "snapshot", "save", file).expect(t, exitError, "", file+" was not written: ")
-			run(t, handle(t, tt.serve), "snapshot", "save", file).expect(t, exitError, "", tt.want)
+			run(t, fakeServer(t, tt.serve), "snapshot", "save", file).expect(t, exitError, "", file+" was not written: ")
+			run(t, fakeServer(t, tt.serve), "snapshot", "save", file).expect(t, exitError, "", tt.want)
 			before.unchanged(t, dir)
 		})
 	}
-	run(t, dead(t), "snapshot", "save", "--timeout", "1s", file).expect(t, exitUnavailable, "", "connection refused")
+	run(t, unusedAddress(t), "snapshot", "save", "--timeout", "1s", file).expect(t, exitUnavailable, "", "connection refused")
 	run(t, "", "snapshot", "save", "--data", u.path, dir).expect(t, exitError, "", dir+" exists and is not a regular file")
 	run(t, "", "snapshot", "save", "--data", u.path, "--stale", file).expect(t, exitUsage, "", "--data cannot be combined with --server or --stale")
 	run(t, "", "snapshot", "save").expect(t, exitUsage, "", "expected one FILE")
 	before.unchanged(t, dir)
 }
 
-// A backup replaces the file to which a link leads, and whoever could read that can read it.
+// Saving to a symbolic link replaces the link's target, and keeps the target's permissions.
 func TestSnapshot_Save_ReplacesLinkedFile(t *testing.T) {
 	t.Parallel()
-	u, dir := useOnce(t, 1), t.TempDir()
+	u, dir := newUsedDir(t, 1), t.TempDir()
 	file, link := filepath.Join(dir, "backup"), filepath.Join(dir, "latest")
 	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Chmod(file, 0o640), os.Symlink("backup", link)); err != nil {
 		t.Fatal(err)
 	}
 	save(t, "", link, "--data", u.path)
 	if info, err := os.Lstat(file); err != nil || info.Size() == 0 || info.Mode() != 0o640 {
-		t.Errorf("%v, %v", info, err)
+		t.Errorf("the link's target is %v (error %v), want a backup with mode 0640", info, err)
 	}
 	if to, err := os.Readlink(link); err != nil || to != "backup" {
-		t.Errorf("the link leads to %q, %v", to, err)
+		t.Errorf("the link points to %q (error %v), want backup", to, err)
 	}
 }

@@ -9,22 +9,22 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Status asks the members that the given node knows of, each once, and has a
-// row for those that do not answer.
-func TestRun_Status_AsksTheMembersItLearnsOf(t *testing.T) {
+// Status queries every member that the given node reports. It also prints a row for a member that
+// does not respond.
+func TestRun_Status_QueriesEachDiscoveredMemberOnce(t *testing.T) {
 	t.Parallel()
-	gone := dead(t)
+	gone := unusedAddress(t)
 	var n1, n2 string
 	peers := func() []wire.PeerStatus {
 		return []wire.PeerStatus{
 			{Node: wire.Node{ID: "n1", Address: n1}}, {Node: wire.Node{ID: "n2", Address: n2}}, {Node: wire.Node{ID: "n3", Address: gone}},
 		}
 	}
-	asked := make(chan string, 10)
+	queried := make(chan string, 10)
 	node := func(id string, address *string) string {
-		url := handle(t, func(w http.ResponseWriter, _ *http.Request) {
-			asked <- id
-			answer(w, 200, wire.Status{
+		url := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+			queried <- id
+			respond(w, 200, wire.Status{
 				ID: id, Address: *address, Role: "follower", Term: 3, Leader: &wire.Node{ID: "n2", Address: n2}, Peers: peers(),
 				StateHash: "00ff00ff00ff00ff", LastContactMillis: new(int64(40)), Waiting: "for " + id,
 			})
@@ -44,9 +44,9 @@ func TestRun_Status_AsksTheMembersItLearnsOf(t *testing.T) {
 	if !strings.Contains(rows[3], "unreachable") {
 		t.Errorf("row %q; want unreachable", rows[3])
 	}
-	close(asked)
-	if ids := slices.Sorted(chanValues(asked)); !slices.Equal(ids, []string{"n1", "n2"}) {
-		t.Errorf("asked %q; want each node once", ids)
+	close(queried)
+	if ids := slices.Sorted(chanValues(queried)); !slices.Equal(ids, []string{"n1", "n2"}) {
+		t.Errorf("queried %q; want each node once", ids)
 	}
 }
 
@@ -60,14 +60,14 @@ func chanValues[T any](c <-chan T) func(func(T) bool) {
 	}
 }
 
-// Of two nodes that claim to lead, the one with the lower term is called replaced, unless
-// it has a cluster of its own.
-func TestRun_Status_TwoLeaders_HaveARemark(t *testing.T) {
+// If two nodes claim to be the leader, status reports the node with the lower term as replaced,
+// unless the nodes belong to different clusters.
+func TestRun_Status_TwoLeaders_ExplainsWhichWasReplaced(t *testing.T) {
 	t.Parallel()
-	node := func(id, of string, term uint64) string {
+	node := func(id, clusterID string, term uint64) string {
 		var address string
-		url := handle(t, func(w http.ResponseWriter, _ *http.Request) {
-			answer(w, 200, wire.Status{ID: id, Address: address, Role: "leader", Term: term, ClusterID: of, Leader: &wire.Node{ID: id, Address: address}})
+		url := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+			respond(w, 200, wire.Status{ID: id, Address: address, Role: "leader", Term: term, ClusterID: clusterID, Leader: &wire.Node{ID: id, Address: address}})
 		})
 		address = strings.TrimPrefix(url, "http://")
 		return address
@@ -75,21 +75,22 @@ func TestRun_Status_TwoLeaders_HaveARemark(t *testing.T) {
 	n1, n2, m1 := node("n1", "c1", 3), node("n2", "c1", 4), node("m1", "c2", 2)
 	run(t, n1+","+n2, "status").expect(t, exitDone, "n1 was replaced by n2, the leader of term 4, but has not noticed yet", "")
 	if r := run(t, n2+","+m1, "status"); strings.Contains(r.stdout, "replaced") || !strings.Contains(r.stdout, "n2 at "+n2+" belongs to a different cluster than m1") {
-		t.Errorf("with two clusters:\n%s", r.stdout)
+		t.Errorf("with two clusters, want a note about different clusters and no replaced leader:\n%s", r.stdout)
 	}
 	if r := run(t, n2, "status"); strings.Contains(r.stdout, "replaced") || strings.Contains(r.stdout, "cluster") {
-		t.Errorf("with one leader:\n%s", r.stdout)
+		t.Errorf("with one leader, want no note:\n%s", r.stdout)
 	}
 }
 
-// Nodes of different lives of one cluster make the command fail. A node of an earlier version
-// reports no life, and does not.
+// Each restore from a backup starts a new "life" of a cluster, with the same cluster ID and a new
+// life ID. Status fails if it finds nodes of two lives. A node of an older version reports no life
+// ID, and causes no failure.
 func TestRun_Status_TwoLives_Fail(t *testing.T) {
 	t.Parallel()
 	node := func(id, life string, term uint64) string {
 		var address string
-		address = strings.TrimPrefix(handle(t, func(w http.ResponseWriter, _ *http.Request) {
-			answer(w, 200, wire.Status{ID: id, Address: address, Role: "leader", Term: term, ClusterID: "c1", LifeID: life})
+		address = strings.TrimPrefix(fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+			respond(w, 200, wire.Status{ID: id, Address: address, Role: "leader", Term: term, ClusterID: "c1", LifeID: life})
 		}), "http://")
 		return address
 	}
@@ -102,16 +103,16 @@ func TestRun_Status_TwoLives_Fail(t *testing.T) {
 	run(t, n1+","+earlier, "status").expect(t, exitDone, "n3", "")
 }
 
-// A node that is silent, as a frozen one, does not keep the others from being
-// shown; the wait is announced, and its length told.
+// A node that never responds, such as a paused node, does not hide the other nodes. Status
+// announces that it is waiting, and reports the timeout.
 func TestRun_Status_SilentNode(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
-	silent := strings.TrimPrefix(handle(t, func(http.ResponseWriter, *http.Request) { <-release }), "http://")
-	t.Cleanup(func() { close(release) }) // before the server is closed, which waits for it
+	silent := strings.TrimPrefix(fakeServer(t, func(http.ResponseWriter, *http.Request) { <-release }), "http://")
+	t.Cleanup(func() { close(release) }) // runs before the server's Close, which waits for the handler
 	var address string
-	address = strings.TrimPrefix(handle(t, func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, 200, wire.Status{ID: "n1", Address: address, Role: "follower"})
+	address = strings.TrimPrefix(fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, 200, wire.Status{ID: "n1", Address: address, Role: "follower"})
 	}), "http://")
 	r := run(t, silent+","+address, "status", "--timeout", "2s")
 	r.expect(t, exitDone, "n1  "+address+"  follower", "some nodes have not responded yet; waiting up to 2s")
@@ -119,13 +120,13 @@ func TestRun_Status_SilentNode(t *testing.T) {
 	run(t, silent, "status", "--timeout", "50ms").expect(t, exitUnavailable, silent+": no response within 50ms\n", "unreachable: no node responded")
 }
 
-// A node that calls itself by another address than the one it was asked at, as
-// behind a port forward, is one row, and does not keep the survey going.
+// Behind a port forward, a node reports a different address from the one at which it was reached.
+// Status must print one row for that node, and must not query it endlessly.
 func TestRun_Status_NodeUnderTwoAddresses_IsOneRow(t *testing.T) {
 	t.Parallel()
 	var alias string
-	url := handle(t, func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, 200, wire.Status{ID: "n1", Address: "n1.inside:8001", Leader: &wire.Node{ID: "n1", Address: alias}})
+	url := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, 200, wire.Status{ID: "n1", Address: "n1.inside:8001", Leader: &wire.Node{ID: "n1", Address: alias}})
 	})
 	alias = strings.TrimPrefix(url, "http://")
 	r := run(t, "localhost"+alias[strings.LastIndex(alias, ":"):], "status", "--json")
@@ -135,9 +136,8 @@ func TestRun_Status_NodeUnderTwoAddresses_IsOneRow(t *testing.T) {
 	}
 }
 
-// Programs see nodes that do not answer as people do.
 func TestRun_Status_JSON_HasUnreachableNodesToo(t *testing.T) {
-	gone := dead(t)
+	gone := unusedAddress(t)
 	run(t, gone, "status", "--json").expect(t, exitUnavailable,
 		`{"address":"`+gone+`","role":"unreachable","detail":"`+gone+`: connection refused"}`, "")
 }

@@ -13,8 +13,9 @@ import (
 	"leasehold/cli/internal/stopwatch"
 )
 
-// told reads lines of a stopwatch up to one of an event.
-func (p *process) told(t *testing.T, event string) (s stopwatch.Summary) {
+// readUntil reads the JSON lines of "leasehold stopwatch" until it finds the given event, and
+// returns that line.
+func (p *process) readUntil(t *testing.T, event string) (s stopwatch.Summary) {
 	t.Helper()
 	for s.Event != event {
 		if err := json.Unmarshal([]byte(p.line(t)), &s); err != nil {
@@ -24,37 +25,37 @@ func (p *process) told(t *testing.T, event string) (s stopwatch.Summary) {
 	return s
 }
 
-// Each line comes at once, so that a script can wait for it, do its harm, and wait for
-// the next.
-func TestStopwatch_NodeStartsAgain_IsAnOutage(t *testing.T) {
+// The stopwatch prints each event immediately. A script can therefore wait for "ready", inject a
+// fault, and wait for the outage, as this test does.
+func TestStopwatch_NodeRestart_IsAnOutage(t *testing.T) {
 	t.Parallel()
 	slow := []string{"--heartbeat-timeout", "250ms", "--election-timeout", "250ms"}
-	node := start(t, filepath.Join(t.TempDir(), "data"), dead(t), slow...)
+	node := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), slow...)
 	watch := launch(t, node.address, "stopwatch", "--json", "--outages", "1", "--heartbeat-timeout", "250ms")
-	watch.told(t, stopwatch.Ready)
+	watch.readUntil(t, stopwatch.Ready)
 	node.stop(t)
 	start(t, node.data, node.address, slow...)
-	watch.told(t, stopwatch.Outage)
-	s := watch.told(t, "summary")
+	watch.readUntil(t, stopwatch.Outage)
+	s := watch.readUntil(t, "summary")
 	// A node that starts waits for at least one heartbeat timeout before it leads.
 	if s.Outages != 1 || s.Min < 250 || s.Min != s.Max {
-		t.Errorf("summary %+v", s)
+		t.Errorf("summary %+v, want one outage of at least 250 ms", s)
 	}
 	if code := watch.code(t); code != exitDone {
-		t.Errorf("exit code %d", code)
+		t.Errorf("exit code %d, want %d", code, exitDone)
 	}
 }
 
-// What is asked for needs a majority: a node that leads alone does not count as
-// serving, and the summary says since when nobody was served.
-func TestStopwatch_NoMajority_IsNoService(t *testing.T) {
+// The stopwatch's probes need a majority, so a leader without one does not count as available. The
+// summary reports how long the current gap has lasted.
+func TestStopwatch_NoMajority_IsAnUnendedGap(t *testing.T) {
 	t.Parallel()
-	one, two, dir := dead(t), dead(t), t.TempDir()
+	one, two, dir := unusedAddress(t), unusedAddress(t), t.TempDir()
 	flags := []string{"--cluster", "n1=" + one + ",n2=" + two, "--heartbeat-timeout", "1s", "--election-timeout", "1s"}
-	n1 := begin(t, filepath.Join(dir, "n1"), one, flags...)
-	n2 := begin(t, filepath.Join(dir, "n2"), two, append([]string{"--id", "n2"}, flags...)...)
+	n1 := startAsync(t, filepath.Join(dir, "n1"), one, flags...)
+	n2 := startAsync(t, filepath.Join(dir, "n2"), two, append([]string{"--id", "n2"}, flags...)...)
 	watch := launch(t, one, "stopwatch", "--json", "--heartbeat-timeout", "1s")
-	watch.told(t, stopwatch.Ready)
+	watch.readUntil(t, stopwatch.Ready)
 	n2.stop(t)
 	n1.until(t, "it knows that it has no majority", func() bool {
 		r, err := http.Get("http://" + one + "/readyz")
@@ -66,11 +67,11 @@ func TestStopwatch_NoMajority_IsNoService(t *testing.T) {
 		return strings.Contains(string(body), "n1 reaches 1 of 2 voters")
 	})
 	watch.signal(t, syscall.SIGTERM)
-	if s := watch.told(t, "summary"); s.Unended < 150 {
+	if s := watch.readUntil(t, "summary"); s.Unended < 150 {
 		t.Errorf("summary %+v, want a gap that has not ended", s)
 	}
 	if code := watch.code(t); code != exitSignal+int(syscall.SIGTERM) || strings.Contains(watch.stderr.String(), "signal") {
-		t.Errorf("exit code %d, stderr %q", code, watch.stderr.String())
+		t.Errorf("after SIGTERM: got exit code %d and stderr %q, want 143 and no message about the signal", code, watch.stderr.String())
 	}
 }
 
@@ -99,7 +100,7 @@ func TestStopwatch_DistinguishesCrashFromGracefulStop(t *testing.T) {
 				t.Fatalf("reported %+v, want event %q after %s", g, want, leader)
 			}
 			if want == stopwatch.Outage {
-				if s := watch.told(t, "summary"); s.Outages != 1 || s.Fast != 1 {
+				if s := watch.readUntil(t, "summary"); s.Outages != 1 || s.Fast != 1 {
 					t.Errorf("summary %+v, want one fast failover", s)
 				}
 			}

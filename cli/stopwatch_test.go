@@ -8,7 +8,7 @@ import (
 	"leasehold/cli/internal/stopwatch"
 )
 
-// What was measured stands beside what was to be expected, drawn to one scale.
+// The histogram shows the measured and the expected outages side by side, on the same scale.
 func TestStopwatch_Text(t *testing.T) {
 	var out bytes.Buffer
 	err := (&program{stdout: &out}).printSummary(stopwatch.Summary{
@@ -27,7 +27,7 @@ ms               measured                             expected
  800 to  900  0                                  1.0  ███████████████
 `
 	if err != nil || out.String() != want {
-		t.Errorf("%v, and it printed\n%s\nwant\n%s", err, out.String(), want)
+		t.Errorf("printSummary returned %v and printed\n%s\nwant\n%s", err, out.String(), want)
 	}
 }
 

@@ -10,11 +10,11 @@ import (
 	"leasehold/timeline"
 )
 
-// A timeline is written in each form, of what was held one after the other, and ends
-// when it has read the log up to now.
-func TestTimeline_Forms(t *testing.T) {
+// Two holders hold a lease one after the other. Timeline shows them as text, SVG, Mermaid and JSON,
+// and exits once it has read the log up to the present.
+func TestTimeline_WritesEachFormat(t *testing.T) {
 	t.Parallel()
-	s := start(t, filepath.Join(t.TempDir(), "data"), dead(t))
+	s := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t))
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
 	for _, holder := range []string{"a", "b"} {
@@ -29,26 +29,25 @@ func TestTimeline_Forms(t *testing.T) {
 	text := run(t, s.address, "timeline", file("a"), file("b"))
 	text.expect(t, exitDone, "  b        believes that it holds jobs/x, token ", "")
 	if !strings.HasSuffix(text.stdout, "\n"+end) {
-		t.Errorf("it ends with\n%s", text.stdout)
+		t.Errorf("the timeline must end with %q, got\n%s", end, text.stdout)
 	}
 	r := run(t, s.address, "timeline", "--svg", file("svg"), "--mermaid", file("mmd"), file("a"), file("b"))
 	if r.expect(t, exitDone, end, ""); r.stdout != end {
-		t.Errorf("beside the pictures it prints\n%s", r.stdout)
+		t.Errorf("with --svg and --mermaid, stdout must be only %q, got\n%s", end, r.stdout)
 	}
 	for name, begin := range map[string]string{"svg": "<svg xmlns=", "mmd": "sequenceDiagram\n"} {
 		if drawn, err := os.ReadFile(file(name)); err != nil || !strings.HasPrefix(string(drawn), begin) {
-			t.Errorf("%s: %v\n%s", name, err, drawn)
+			t.Errorf("%s: want a file that begins with %q, got the error %v and\n%s", name, begin, err, drawn)
 		}
 	}
 	var story timeline.Story
 	r = run(t, s.address, "timeline", "--json", "--name", "jobs/x", file("b"), file("a"))
 	if err := json.Unmarshal([]byte(r.stdout), &story); err != nil || len(story.Grants) != 2 || story.Grants[0].How != "released" || len(story.Holders) != 2 {
-		t.Errorf("%v: %+v", err, story)
+		t.Errorf("got %+v (error %v), want two holders and two grants, the first released", story, err)
 	}
 }
 
-// What cannot be drawn is refused with the reason.
-func TestTimeline_Refuses(t *testing.T) {
+func TestTimeline_ExplainsInvalidInput(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a")
 	for _, tt := range []struct {
 		lines  string
@@ -70,6 +69,6 @@ func TestTimeline_Refuses(t *testing.T) {
 			t.Fatal(err)
 		}
 		args := append([]string{"timeline", "--timeout", "50ms"}, strings.Fields(tt.args)...)
-		run(t, dead(t), args...).expect(t, tt.code, "", tt.stderr)
+		run(t, unusedAddress(t), args...).expect(t, tt.code, "", tt.stderr)
 	}
 }

@@ -4,7 +4,8 @@ import (
 	"testing"
 )
 
-// An empty variable of a script is no wish to have any node lead.
-func TestTransfer_EmptyID(t *testing.T) {
-	run(t, dead(t), "transfer", "").expect(t, exitUsage, "", "leasehold transfer: expected one node ID, or no argument\n")
+// An empty argument usually comes from an unset variable in a script. It must not mean "transfer
+// the leadership to any node".
+func TestTransfer_EmptyID_IsAUsageError(t *testing.T) {
+	run(t, unusedAddress(t), "transfer", "").expect(t, exitUsage, "", "leasehold transfer: expected one node ID, or no argument\n")
 }
