@@ -35,10 +35,10 @@ func TestLease_IsRenewedChangedAndReleased(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := read(t, s, "x"); got.Token != l.Token() || got.Value != "v2" || got.TTLMillis != 60_000 {
-			t.Errorf("the server has %+v", got)
+			t.Errorf("the server has %+v, want the lease's token, the value v2 and a TTL of 1m", got)
 		}
 		if err := l.Release(); err != nil || read(t, s, "x").Last.How != wire.HowReleased {
-			t.Errorf("not released: %v", err)
+			t.Errorf("the server has not recorded a release; Release returned %v", err)
 		}
 	})
 }
@@ -84,7 +84,7 @@ func TestAcquire_LeavesTheQueueOnTimeoutAndCancellation(t *testing.T) {
 			t.Errorf("got %v, want ErrNotAcquired", err)
 		}
 		if got := read(t, s, "x").Waiters; got != 0 {
-			t.Errorf("%d requests still wait", got)
+			t.Errorf("%d requests still wait, want 0", got)
 		}
 	})
 }
@@ -99,7 +99,7 @@ func TestClient_KeepsAndReclaimsAfterARestart(t *testing.T) {
 		}
 		acquire(t, s.Client("a"), "x", client.AcquireOptions{Reclaim: true})
 		if lost := awaitLoss(t, kept); lost.How != wire.HowReclaimed {
-			t.Errorf("got %q, %v", lost.How, lost)
+			t.Errorf("the kept lease ended as %q (%v), want reclaimed", lost.How, lost)
 		}
 	})
 }
@@ -202,7 +202,7 @@ func TestWatch_StaysConnectedWhileIdle(t *testing.T) {
 			break
 		}
 		if first.Kind != wire.KindGranted || first.Holder != "a" {
-			t.Errorf("got %+v", first)
+			t.Errorf("the first event is %+v, want a grant to a", first)
 		}
 	})
 }
@@ -226,7 +226,7 @@ func TestWatch_ReportsEventsThatASlowReaderHasMissed(t *testing.T) {
 			}
 		}
 		if text, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(text), "event: compacted") {
-			t.Errorf("got %.500s, %v", text, err)
+			t.Errorf("the stream contains %.500s (error %v), want a compacted event", text, err)
 		}
 	})
 }
@@ -235,7 +235,7 @@ func TestAPI_AdministrationGetsAClearError(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *clienttest.Server) {
 		ctx, api, server := t.Context(), s.Client("a").API(), s.Config("a").Servers[0]
 		if status, err := api.Status(ctx, server); err != nil || status.Role != "leader" {
-			t.Errorf("status: %+v, %v", status, err)
+			t.Errorf("Status = %+v, %v; want a leader", status, err)
 		}
 		begun := time.Now()
 		for route, err := range map[string]error{
@@ -247,7 +247,7 @@ func TestAPI_AdministrationGetsAClearError(t *testing.T) {
 			"DELETE /v1/faults/f1": errorOf(api.HealFault(ctx, server, "f1")),
 		} {
 			if err == nil || !strings.Contains(err.Error(), "not_found: clienttest does not serve "+route) {
-				t.Errorf("%s: got %v", route, err)
+				t.Errorf("%s returned %v, want an error that names the unsupported route", route, err)
 			}
 		}
 		if waited := time.Since(begun); waited > time.Second {
@@ -271,7 +271,7 @@ func TestConfig_WithAnotherClusterIDIsRefused(t *testing.T) {
 			t.Errorf("got %v, want ErrUnavailable", err)
 		}
 		if got := read(t, s, "x"); got.State != wire.StateFree {
-			t.Errorf("the server has %+v", got)
+			t.Errorf("the server has %+v, want a free lease", got)
 		}
 	})
 }

@@ -83,7 +83,7 @@ func TestRevoke_ReachesTheHolderAndStartsTheLockDelay(t *testing.T) {
 		revoked := time.Now()
 		s.Revoke("x", "maintenance")
 		if lost := awaitLoss(t, l); lost.How != wire.HowRevoked || !strings.Contains(lost.Error(), "maintenance") {
-			t.Errorf("got %q, %v", lost.How, lost)
+			t.Errorf("the lease ended as %q (%v), want revoked with the reason", lost.How, lost)
 		}
 		b := s.Client("b")
 		if _, err := b.Acquire(t.Context(), "x", client.AcquireOptions{}); !errors.Is(err, client.ErrCooling) {
@@ -103,13 +103,13 @@ func TestExpire_LeavesAStaleHolderThatFencingStops(t *testing.T) {
 		s.Expire("x")
 		next := receive(t, granted)
 		if old.State() != client.Held || next.Token() <= old.Token() {
-			t.Errorf("the old lease is %v with token %d, and the new token is %d", old.State(), old.Token(), next.Token())
+			t.Errorf("the old lease is %v with token %d, and the new token is %d; want held and a higher new token", old.State(), old.Token(), next.Token())
 		}
 		if _, err := old.Write(t.Context(), "result", "old"); !errors.Is(err, client.ErrStaleToken) {
 			t.Errorf("got %v, want ErrStaleToken", err)
 		}
 		if lost := awaitLoss(t, old); lost.How != wire.HowExpired {
-			t.Errorf("got %q, %v", lost.How, lost)
+			t.Errorf("the old lease ended as %q (%v), want expired", lost.How, lost)
 		}
 	})
 }
@@ -164,7 +164,7 @@ func TestSilence_OfOneHolderLetsAnotherTakeOver(t *testing.T) {
 		granted := queue(t, s.Client("b"), "x")
 		s.Silence("a")
 		if next := receive(t, granted); old.State() != client.Lost || next.State() != client.Held {
-			t.Errorf("the old lease is %v and the new one is %v", old.State(), next.State())
+			t.Errorf("the old lease is %v and the new lease is %v, want lost and held", old.State(), next.State())
 		}
 	})
 }
@@ -213,7 +213,7 @@ func TestSilence_HoldsBackGrantsAndEvents(t *testing.T) {
 		s.Resume()
 		receive(t, granted)
 		if one, two := receive(t, kinds), receive(t, kinds); one != wire.KindReleased || two != wire.KindGranted {
-			t.Errorf("got the events %s and %s", one, two)
+			t.Errorf("got the events %s and %s, want released and granted", one, two)
 		}
 	})
 }
@@ -289,7 +289,7 @@ func TestServer_WorksInRealTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	if last := read(t, s, "x").Last; last.Holder != "a" || last.How != wire.HowExpired {
-		t.Errorf("the first grant ended as %+v", last)
+		t.Errorf("the first grant ended as %+v, want an expiry for holder a", last)
 	}
 	s.Revoke("x", "test")
 	if err := l.SetValue(ctx, "v"); !errors.Is(err, client.ErrLost) {
@@ -297,7 +297,7 @@ func TestServer_WorksInRealTime(t *testing.T) {
 	}
 }
 
-// recorder is a test whose failure and cleanup another test controls.
+// recorder is a testing.TB that records a fatal failure, and runs its cleanups when end is called.
 type recorder struct {
 	testing.TB
 	failure  string
@@ -326,7 +326,7 @@ func TestServer_CleanupEndsAllWorkImmediately(t *testing.T) {
 		begun := time.Now()
 		test.end()
 		if l.State() != client.Released || time.Since(begun) > 0 {
-			t.Errorf("after %v the lease is %v", time.Since(begun), l.State())
+			t.Errorf("the cleanup took %v and the lease is %v, want no delay and released", time.Since(begun), l.State())
 		}
 	})
 }
@@ -413,6 +413,6 @@ func TestServer_FromOutsideTheBubbleFailsTheTest(t *testing.T) {
 		synctest.Wait()
 	})
 	if !strings.Contains(test.failure, "call NewServer inside synctest.Test") {
-		t.Errorf("got %q", test.failure)
+		t.Errorf("the failure is %q, want the advice to call NewServer inside the bubble", test.failure)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Callers that need some of the same leases, named in any order, all get theirs in the end.
+// Callers that need overlapping sets of leases do not deadlock, in whatever order they list the names.
 func TestClient_AcquireAll_NoDeadlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newCluster(t)
@@ -34,7 +34,7 @@ func TestClient_AcquireAll_NoDeadlock(t *testing.T) {
 					}
 					for i, l := range leases {
 						if l.Name() != mine[i] || l.State() != client.Held {
-							t.Errorf("%d: %s is %v, want %s", i, l.Name(), l.State(), mine[i])
+							t.Errorf("lease %d is %s and %v, want %s and held", i, l.Name(), l.State(), mine[i])
 						}
 					}
 					time.Sleep(100 * time.Millisecond)
@@ -48,9 +48,9 @@ func TestClient_AcquireAll_NoDeadlock(t *testing.T) {
 	})
 }
 
-// If one is not to be had none is kept, also when the first is lost during the wait for the
-// next. Those that are held together end with the first that does.
-func TestClient_AcquireAll_OrNone(t *testing.T) {
+// If AcquireAll cannot get one lease, it keeps none. It also fails if it loses the first lease while it
+// waits for the next. The context of the leases ends as soon as one of them ends.
+func TestClient_AcquireAll_GetsAllLeasesOrNone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)
 		a, b := holder(t, c, "a"), holder(t, c, "b")
@@ -58,10 +58,10 @@ func TestClient_AcquireAll_OrNone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		free := func() {
+		expectFree := func() {
 			t.Helper()
 			if seen, err := api.Lease(t.Context(), "x", client.Linearizable); err != nil || seen.State != wire.StateFree {
-				t.Errorf("x is %s, %v", seen.State, err)
+				t.Errorf("x is %s (error %v), want free", seen.State, err)
 			}
 		}
 		revoke := func() {
@@ -71,33 +71,33 @@ func TestClient_AcquireAll_OrNone(t *testing.T) {
 			}
 		}
 		if _, err := a.AcquireAll(t.Context(), []string{"z", "x"}, client.AcquireOptions{}); !errors.Is(err, client.ErrHeld) {
-			t.Errorf("%v", err)
+			t.Errorf("AcquireAll with a held lease returned %v, want ErrHeld", err)
 		}
-		free()
+		expectFree()
 		begun := time.Now()
 		time.AfterFunc(time.Second, revoke)
 		limited, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if _, err := a.AcquireAll(limited, []string{"z", "x"}, client.AcquireOptions{Wait: client.Forever}); !errors.Is(err, client.ErrLost) || time.Since(begun) > 10*time.Second {
-			t.Errorf("after %v: %v", time.Since(begun), err)
+			t.Errorf("AcquireAll returned after %v with %v, want ErrLost soon after the revoke of x", time.Since(begun), err)
 		}
-		free()
+		expectFree()
 		_ = taken.Release()
 		both, err := a.AcquireAll(t.Context(), []string{"z", "x", "x"}, client.AcquireOptions{})
 		if err != nil || both[1] != both[2] {
-			t.Fatal(both, err)
+			t.Fatalf("AcquireAll = %v, %v; want the same lease for the repeated name", both, err)
 		}
 		ctx := both.Context()
 		revoke()
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Minute):
-			t.Error("their context goes on")
+			t.Error("the context of the leases has not ended a minute after the revoke")
 		}
 		if lost, ok := errors.AsType[*client.LostError](context.Cause(ctx)); !ok || lost.Name != "x" || ctx.Err() == nil || both[0].State() != client.Held {
-			t.Errorf("%v, and z is %v", context.Cause(ctx), both[0].State())
+			t.Errorf("the context's cause is %v and z is %v, want the loss of x and z held", context.Cause(ctx), both[0].State())
 		}
 		_ = both.Release()
-		free()
+		expectFree()
 	})
 }

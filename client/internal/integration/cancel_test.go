@@ -13,9 +13,8 @@ import (
 	"leasehold/client"
 )
 
-// A caller that stops at any moment of an acquire has the lease if there was no
-// error. Otherwise a second later nothing of it is left, neither in the table nor in
-// the queue.
+// An acquire may be cancelled at any moment. If it returns no error, the caller holds the lease.
+// Otherwise the server has neither a grant nor a waiter for the caller one second later.
 func TestClient_Acquire_CancelledAtAnyMoment(t *testing.T) {
 	workers, rounds, enough := 10, 50, 20
 	if testing.Short() {
@@ -23,13 +22,14 @@ func TestClient_Acquire_CancelledAtAnyMoment(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)
-		// What an acquire takes here is a few links long.
+		// With these delays, an acquire takes a few milliseconds, so it can be cancelled at every
+		// stage.
 		c.DelayAll(time.Millisecond)
 		for _, id := range []string{"n1", "n2", "n3"} {
 			c.Net.Delay("a:1", id+":8000", 2*time.Millisecond)
 			c.Net.Delay(id+":8000", "a:1", 2*time.Millisecond)
 		}
-		s := &stopper{api: api, client: holder(t, c, "a"), other: holder(t, c, "b"), got: make(map[string]int)}
+		s := &canceller{api: api, client: holder(t, c, "a"), other: holder(t, c, "b"), got: make(map[string]int)}
 		var all sync.WaitGroup
 		for i := range workers {
 			all.Go(func() {
@@ -40,15 +40,15 @@ func TestClient_Acquire_CancelledAtAnyMoment(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if s.got["held"] < enough || s.got["given back"] < enough || s.got["never held"] < enough {
-			t.Errorf("inconclusive: %v", s.got)
+		if s.got["held"] < enough || s.got["released"] < enough || s.got["never held"] < enough {
+			t.Errorf("inconclusive: the outcomes are %v, want at least %d of each", s.got, enough)
 		}
 		t.Log(s.got)
 	})
 }
 
-// stopper stops acquires.
-type stopper struct {
+// canceller cancels acquires at random moments and counts the outcomes.
+type canceller struct {
 	api           *client.API
 	client, other *client.Client
 
@@ -56,9 +56,9 @@ type stopper struct {
 	got map[string]int
 }
 
-// round acquires a lease, one that another has and soon gives back if contended,
-// stops at some moment, and looks a second later.
-func (s *stopper) round(t *testing.T, name string, contended bool, random *rand.Rand) {
+// round starts an acquire, cancels it at a random moment, and checks the server's state a second later.
+// If contended is set, another client holds the lease at first and releases it soon.
+func (s *canceller) round(t *testing.T, name string, contended bool, random *rand.Rand) {
 	t.Helper()
 	o := client.AcquireOptions{TTL: time.Minute}
 	if contended {
@@ -74,7 +74,7 @@ func (s *stopper) round(t *testing.T, name string, contended bool, random *rand.
 	l, err := s.client.Acquire(ctx, name, o)
 	cancel()
 	if err != nil && !errors.Is(err, errStopped) {
-		t.Errorf("%s: %v", name, err)
+		t.Errorf("acquiring %s returned %v, want a lease or the cause of the cancellation", name, err)
 	}
 	time.Sleep(time.Second)
 	seen, e := s.api.Lease(t.Context(), name, client.Linearizable)
@@ -83,16 +83,16 @@ func (s *stopper) round(t *testing.T, name string, contended bool, random *rand.
 	case e != nil:
 		t.Error(e)
 	case err == nil && (seen.Holder != "a" || seen.Token != l.Token()):
-		t.Errorf("%s: no error, but the server has %+v", name, seen)
+		t.Errorf("%s: Acquire succeeded, but the server has %+v", name, seen)
 	case err != nil && (seen.Holder == "a" || seen.Waiters != 0):
-		t.Errorf("%s: %v, but the server has %+v", name, err, seen)
+		t.Errorf("%s: Acquire returned %v, but the server has %+v", name, err, seen)
 	case err == nil:
 		outcome = "held"
 		if err := l.Release(); err != nil {
 			t.Error(err)
 		}
 	case seen.Last != nil && seen.Last.Holder == "a":
-		outcome = "given back"
+		outcome = "released"
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

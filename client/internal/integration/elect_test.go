@@ -14,10 +14,9 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Three campaign for one lease while leaders of the cluster die and leases are
-// revoked. No two lead at once, except for a moment after a revoke; each has
-// returned before the next begins by expiry; the observer sees each term.
-func TestClient_Elect(t *testing.T) {
+// Three clients campaign for one lease while the cluster's leader crashes and restarts. No two clients
+// lead at the same time, tokens rise, and an observer sees each term with its value.
+func TestClient_Elect_HasOneLeaderAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)
 		ctx, stop := context.WithCancelCause(t.Context())
@@ -50,7 +49,7 @@ func TestClient_Elect(t *testing.T) {
 			all.Go(func() {
 				err := cl.Elect(ctx, "jobs/x", client.ElectOptions{AcquireOptions: client.AcquireOptions{TTL: 5 * time.Second}}, lead)
 				if !errors.Is(err, errStopped) {
-					t.Errorf("it ended: %v", err)
+					t.Errorf("Elect returned %v, want the cause of its context", err)
 				}
 			})
 		}
@@ -75,21 +74,21 @@ func TestClient_Elect(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		now, err := api.Lease(t.Context(), "jobs/x", "")
 		if err != nil || now.Token == 0 {
-			t.Fatal(now, err)
+			t.Fatalf("Lease = %+v, %v; want a held lease", now, err)
 		}
 		stop(errStopped)
 		all.Wait()
-		time.Sleep(time.Second) // what the others may have got meanwhile is given back
+		time.Sleep(time.Second) // the clients release any grants that they received while stopping
 		if now, err = api.Lease(t.Context(), "jobs/x", ""); err != nil || now.State != "free" || now.Waiters != 0 {
-			t.Errorf("then the lease is %+v, %v", now, err)
+			t.Errorf("after all campaigns have ended, the lease is %+v (error %v); want free without waiters", now, err)
 		}
 		if len(terms) < 5 || !slices.IsSorted(terms) {
-			t.Errorf("terms %v", terms)
+			t.Errorf("the terms have the tokens %v, want at least 5 in rising order", terms)
 		}
 		held := make(map[uint64]string)
 		for i, h := range seen {
 			if i > 0 && (h.Index < seen[i-1].Index) {
-				t.Errorf("it was seen at %d after %d", h.Index, seen[i-1].Index)
+				t.Errorf("the observer saw index %d after index %d", h.Index, seen[i-1].Index)
 			}
 			if !h.Vacant() {
 				held[h.Token] = h.Value
@@ -103,8 +102,8 @@ func TestClient_Elect(t *testing.T) {
 	})
 }
 
-// An observer sees vacancies, new values and how a lease is freed, each once.
-func TestClient_Observe(t *testing.T) {
+// An observer sees each grant, each new value and each end of a grant exactly once.
+func TestClient_Observe_YieldsEachChangeOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)
 		ctx, stop := context.WithCancel(t.Context())
@@ -124,14 +123,14 @@ func TestClient_Observe(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(3 * time.Second) // it is renewed, and nothing changes
+		time.Sleep(3 * time.Second) // renewals are not reported
 		if err := l.SetValue(t.Context(), "v2"); err != nil {
 			t.Fatal(err)
 		}
 		pause()
 		l.Release()
 		pause()
-		// One that is never renewed runs out.
+		// The first of these grants expires, and the second is revoked.
 		for _, delay := range []int64{0, 500} {
 			g, err := api.Acquire(t.Context(), wire.AcquireRequest{Name: "x", Holder: "b", TTLMillis: 300, Value: "v3", LockDelayMillis: delay})
 			if err != nil {
@@ -145,7 +144,7 @@ func TestClient_Observe(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		// Another lease is none of its business.
+		// The observer ignores a lease whose name merely begins with x.
 		if _, err := cl.Acquire(t.Context(), "xy", client.AcquireOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -154,14 +153,14 @@ func TestClient_Observe(t *testing.T) {
 		all.Wait()
 		want := []string{" ", "a v1", "a v2", " ", "b v3", " ", "b v3", " "}
 		if !slices.Equal(seen, want) {
-			t.Errorf("seen %q, want %q", seen, want)
+			t.Errorf("Observe yielded %q, want %q", seen, want)
 		}
 	})
 }
 
-// A node that has lost the others still has its log, and an observer still hears from it.
-// It says so, and who has the lease once that is known again.
-func TestClient_Observe_QuorumLost(t *testing.T) {
+// A node without a quorum keeps sending heartbeats to an observer, but its state may be out of date.
+// Observe yields an error, and yields the holder again when the quorum is back.
+func TestClient_Observe_ReportsALostQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newCluster(t)
 		if _, err := holder(t, c, "a").Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Hour}); err != nil {
@@ -187,9 +186,9 @@ func TestClient_Observe_QuorumLost(t *testing.T) {
 			c.Crash(id)
 		}
 		time.Sleep(20 * time.Second)
-		synctest.Wait() // the loop is not at seen
+		synctest.Wait() // the observer is blocked, so reading seen is safe
 		if !slices.Equal(seen, []string{"a", "?"}) {
-			t.Errorf("20 s after the end of the majority: %q", seen)
+			t.Errorf("20 s after the quorum was lost, Observe has yielded %q; want the holder and then errors", seen)
 		}
 		for _, id := range dead {
 			c.Start(id)
@@ -198,20 +197,20 @@ func TestClient_Observe_QuorumLost(t *testing.T) {
 		stop()
 		all.Wait()
 		if !slices.Equal(seen, []string{"a", "?", "a"}) {
-			t.Errorf("seen %q", seen)
+			t.Errorf("Observe yielded %q, want the holder, errors, and the holder again", seen)
 		}
 	})
 }
 
-// The error of lead ends the campaign, after the release; so does one that the
-// server will never accept. A loss does not.
-func TestClient_Elect_Ends(t *testing.T) {
+// Elect releases the lease and returns when its function fails. It also returns if the server rejects
+// the request as invalid, or if the client is closed. After a lost lease, it campaigns again.
+func TestClient_Elect_EndsOnErrorsButNotOnALoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)
 		cl := holder(t, c, "a")
 		boom := errors.New("boom")
-		var told []error
-		o := client.ElectOptions{OnError: func(err error) { told = append(told, err) }}
+		var reported []error
+		o := client.ElectOptions{OnError: func(err error) { reported = append(reported, err) }}
 		n := 0
 		err := cl.Elect(t.Context(), "x", o, func(ctx context.Context, l *client.Lease) error {
 			if n++; n == 1 {
@@ -220,29 +219,29 @@ func TestClient_Elect_Ends(t *testing.T) {
 				}
 				<-ctx.Done()
 				if !errors.Is(context.Cause(ctx), client.ErrLost) {
-					t.Error(context.Cause(ctx))
+					t.Errorf("the cause of the leader's context is %v, want ErrLost", context.Cause(ctx))
 				}
 			}
 			return boom
 		})
-		if err != boom || n != 2 || len(told) != 1 || !errors.Is(told[0], client.ErrLost) {
-			t.Errorf("%v after %d terms, %v", err, n, told)
+		if err != boom || n != 2 || len(reported) != 1 || !errors.Is(reported[0], client.ErrLost) {
+			t.Errorf("Elect returned %v after %d terms and reported %v; want boom, 2 terms and one ErrLost", err, n, reported)
 		}
 		if l, _ := api.Lease(t.Context(), "x", ""); l.State != "free" || l.Last.How != "released" {
-			t.Errorf("then the lease is %+v", l)
+			t.Errorf("after Elect has returned, the lease is %+v; want released", l)
 		}
 		var problem *client.Error
 		never := func(context.Context, *client.Lease) error {
-			t.Error("it leads")
+			t.Error("the client became the leader, want Elect to fail first")
 			return nil
 		}
 		o.TTL = time.Millisecond
 		if err := cl.Elect(t.Context(), "x", o, never); !errors.As(err, &problem) || problem.Code != "invalid_argument" {
-			t.Error(err)
+			t.Errorf("Elect with an invalid TTL returned %v, want invalid_argument", err)
 		}
 		cl.Close()
 		if err := cl.Elect(t.Context(), "x", client.ElectOptions{}, never); !errors.Is(err, client.ErrClosed) {
-			t.Error(err)
+			t.Errorf("Elect on a closed client returned %v, want ErrClosed", err)
 		}
 	})
 }

@@ -58,8 +58,8 @@ func holdForAnHour(t *testing.T, c *client.Client, name string) *client.Lease {
 	return l
 }
 
-// signsOfAnEnd are calls whose result shows that the grant of "x" with that token has ended, although
-// nobody else holds the lease.
+// signsOfAnEnd are calls whose responses reveal that the given grant of "x" has ended, although nobody
+// else holds the lease.
 var signsOfAnEnd = map[string]func(ctx context.Context, c *client.Client, grant wire.Lease){
 	"read": func(ctx context.Context, c *client.Client, _ wire.Lease) {
 		_, _ = c.API().Lease(ctx, "x", client.Linearizable)
@@ -105,22 +105,22 @@ func TestLease_EndsAtTheFirstSignOfItsEnd(t *testing.T) {
 				grant := readX(t, s)
 				s.Revoke("x", "test")
 				if l.Remaining() < 50*time.Minute {
-					t.Fatalf("before the sign, %v remain: %v", l.Remaining(), l.Err())
+					t.Fatalf("before the call, the lease has %v left (error %v); want almost an hour", l.Remaining(), l.Err())
 				}
 				show(t.Context(), c, grant)
 				if l.State() != client.Lost || l.Remaining() != 0 || other.State() != client.Held {
-					t.Errorf("x is %v for another %v, and y is %v", l.State(), l.Remaining(), other.State())
+					t.Errorf("x is %v with %v left, and y is %v; want lost, 0s and held", l.State(), l.Remaining(), other.State())
 				}
 				next := holdForAnHour(t, c, "x")
 				if show(t.Context(), c, grant); next.Err() != nil {
-					t.Errorf("a sign about the old grant has ended the new grant: %v", next.Err())
+					t.Errorf("a response about the old grant has ended the new grant: %v", next.Err())
 				}
 			})
 		})
 	}
 }
 
-func TestAcquire_DoesNotReturnAGrantWhoseEndHasOvertakenIt(t *testing.T) {
+func TestAcquire_DoesNotReturnAGrantThatIsKnownToHaveEnded(t *testing.T) {
 	for name, show := range signsOfAnEnd {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -145,20 +145,20 @@ func TestAcquire_DoesNotReturnAGrantWhoseEndHasOvertakenIt(t *testing.T) {
 	}
 }
 
-func TestList_SaysNothingAboutNamesOutsideItsPage(t *testing.T) {
+func TestList_DoesNotEndLeasesOutsideItsPage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clienttest.NewServer(t).Client("a")
 		all := client.Leases{holdForAnHour(t, c, "a"), holdForAnHour(t, c, "b"), holdForAnHour(t, c, "c")}
 		for _, q := range []client.LeasesQuery{{Prefix: "b"}, {After: "a"}, {Limit: 1}, {After: "a", Limit: 1}} {
 			if _, err := c.API().Leases(t.Context(), q); err != nil || all.Context().Err() != nil {
-				t.Fatalf("after %+v: %v, %v", q, err, context.Cause(all.Context()))
+				t.Fatalf("listing %+v returned %v, and the leases have the error %v; want no errors", q, err, context.Cause(all.Context()))
 			}
 		}
 	})
 }
 
-// ownEndings are the calls with which a client ends its own grant of "x" without a release. The key
-// occurs only in the body of that request.
+// ownEndings are the calls with which a client ends its own grant of "x" without a release. Each map
+// key is a JSON field that occurs only in the request of that call.
 var ownEndings = map[string]func(context.Context, *client.Client, *client.Lease){
 	"reclaim_token": func(ctx context.Context, c *client.Client, _ *client.Lease) {
 		_, _ = c.Acquire(ctx, "x", client.AcquireOptions{Reclaim: true})
@@ -180,7 +180,7 @@ func TestLease_EndsBeforeItsClientSendsAReclaimOrRevoke(t *testing.T) {
 						return pass()
 					}
 					if sent.Store(true); old.State() != client.Lost {
-						t.Errorf("the request is sent while the lease is %v", old.State())
+						t.Errorf("the request is sent while the lease is %v, want lost", old.State())
 					}
 					return problem(r, http.StatusForbidden, "forbidden")
 				})
@@ -211,7 +211,7 @@ func TestLease_EndsWhenItsClientMovesToARestoredCluster(t *testing.T) {
 		life.Store("second")
 		next := holdForAnHour(t, c, "y")
 		if err := old.Err(); !errors.Is(err, client.ErrLost) || !strings.Contains(err.Error(), "restored") || next.Err() != nil {
-			t.Errorf("the lease of the first life has the error %v, and that of the second life %v", err, next.Err())
+			t.Errorf("the lease from before the restore has the error %v, and the new lease has %v; want ErrLost and nil", err, next.Err())
 		}
 	})
 }
@@ -270,7 +270,7 @@ func TestAcquire_DoesNotMissARevokeOfItsOwnClient(t *testing.T) {
 				response, err := pass()
 				switch r.URL.Path {
 				case "/v1/revoke":
-					return problem(r, http.StatusForbidden, "forbidden") // only the request is a sign
+					return problem(r, http.StatusForbidden, "forbidden") // the client must react to its own request, not to the response
 				case "/v1/acquire":
 					_, _ = c.API().Revoke(t.Context(), wire.RevokeRequest{Name: "x", Token: readX(t, s).Token, Reason: "test"})
 					if tt.releasesOlderGrant {
@@ -309,7 +309,7 @@ func TestElect_DoesNotReclaimFromItsSuccessorAfterAnOutage(t *testing.T) {
 		options := client.ElectOptions{AcquireOptions: client.AcquireOptions{Reclaim: true, Wait: 10 * time.Second}}
 		err := c.Elect(t.Context(), "x", options, func(context.Context, *client.Lease) error { return errors.New("elected") })
 		if !errors.Is(err, client.ErrWaitTimeout) || readX(t, s).Token != successor.Load().Token() {
-			t.Errorf("Elect has returned %v, and the lease is %s", err, readX(t, s).State)
+			t.Errorf("Elect returned %v, and the lease is %s; want ErrWaitTimeout and the successor's grant", err, readX(t, s).State)
 		}
 	})
 }

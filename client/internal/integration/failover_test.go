@@ -9,7 +9,8 @@ import (
 	"leasehold/client"
 )
 
-// A failover by Raft's timers takes longer than such a lease has left.
+// A lease with a TTL of 1 s would not survive an election by Raft's timers, so this test depends on
+// fast failover.
 func TestClient_ShortLease_SurvivesLeaderCrashes(t *testing.T) {
 	crashes := 20
 	if testing.Short() {
@@ -30,7 +31,7 @@ func TestClient_ShortLease_SurvivesLeaderCrashes(t *testing.T) {
 			c.Crash(leader)
 			time.Sleep(time.Second)
 			if err := l.Err(); err != nil {
-				t.Fatalf("after crash %d: %v", crash, err)
+				t.Fatalf("after crash %d, the lease ended with %v", crash, err)
 			}
 			c.Start(leader)
 		}

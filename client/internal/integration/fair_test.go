@@ -11,7 +11,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A client that makes one call at a time waits for one batch of a crowded one at most.
+// A client that makes one call at a time is not starved by a busy client that sends batches. Each of
+// its calls waits for at most one other batch.
 func TestAPI_SharedRequests_LeaveRoomForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const link = 10 * time.Millisecond // between nodes, each way
@@ -23,7 +24,7 @@ func TestAPI_SharedRequests_LeaveRoomForOthers(t *testing.T) {
 				begun := time.Now()
 				cycle(t, lone, fmt.Sprint("lone/", i))
 				most = max(most, time.Since(begun))
-				time.Sleep(3 * time.Millisecond) // at another moment of a batch each time
+				time.Sleep(3 * time.Millisecond) // start each cycle at a different point of a batch
 			}
 			return most
 		}
@@ -46,13 +47,13 @@ func TestAPI_SharedRequests_LeaveRoomForOthers(t *testing.T) {
 			})
 		}
 		time.Sleep(100 * time.Millisecond)
-		beside := slowest()
+		underLoad := slowest()
 		close(stop)
 		callers.Wait()
-		// Each of the two calls has to wait for the batch under way, and for its own. Raft may
-		// send a batch in two parts, a round trip each.
-		if alone != 2*2*link || beside > 4*alone {
-			t.Errorf("acquire and release took %v, and beside a crowd %v", alone, beside)
+		// The acquire and the release each wait for the batch in flight and then for their own batch.
+		// Raft may send a batch in two parts, which take one round trip each.
+		if alone != 2*2*link || underLoad > 4*alone {
+			t.Errorf("acquire and release took %v alone and %v under load, want %v and at most four times that", alone, underLoad, 2*2*link)
 		}
 	})
 }

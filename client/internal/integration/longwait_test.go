@@ -12,8 +12,9 @@ import (
 	"leasehold/lease"
 )
 
-// A waiter stays ahead of a later one beyond the longest wait of a server, also if the leader
-// crashes while both of its connections are open. One that leaves at that time leaves the queue.
+// To wait longer than the server's limit, a client opens a second connection shortly before the first
+// times out. The waiter keeps its position, even if the leader crashes while both connections are open.
+// A waiter that is cancelled during that overlap leaves the queue.
 func TestClient_LongWait_KeepsItsPosition(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates ten minutes of a cluster")

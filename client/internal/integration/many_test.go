@@ -10,9 +10,9 @@ import (
 	"leasehold/client"
 )
 
-// One client holds 10,000 leases, fewer in a short test, through the death of the leader.
-// None is lost, and each is still the grant that it was.
-func TestClient_ManyLeases_LeaderCrash(t *testing.T) {
+// One client holds 10,000 leases (fewer in short mode) while the leader crashes. No lease is lost, and
+// every lease keeps its token.
+func TestClient_ManyLeases_SurviveALeaderCrash(t *testing.T) {
 	n := 10_000
 	if testing.Short() {
 		n = 300
@@ -51,7 +51,7 @@ func TestClient_ManyLeases_LeaderCrash(t *testing.T) {
 		}
 		for _, l := range leases {
 			if l.State() != client.Held {
-				t.Fatalf("%s is %v: %v", l.Name(), l.State(), l.Err())
+				t.Fatalf("%s is %v (error %v), want held", l.Name(), l.State(), l.Err())
 			}
 		}
 		tokens := make(map[string]uint64)

@@ -116,6 +116,8 @@ func TestAcquireAll_ReportsGrantsThatItCannotReleaseAsUnknown(t *testing.T) {
 	})
 }
 
+// An orphan is a grant that no Lease uses, such as a grant whose response was lost. The client releases
+// its orphans in the background.
 func TestOrphan_IsReleasedAfterALongOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, o := clienttest.NewServer(t), noLeader()
@@ -142,7 +144,7 @@ func TestOrphan_OfAFailedReleaseDoesNotBlockItsClient(t *testing.T) {
 			}
 			o.down.Store(false)
 			if _, err := c.Acquire(t.Context(), "x", client.AcquireOptions{Wait: wait}); err != nil {
-				t.Errorf("with a wait of %v: %v", wait, err)
+				t.Errorf("the next Acquire, with a wait of %v, failed: %v", wait, err)
 			}
 		})
 	}
@@ -166,7 +168,7 @@ func TestOrphan_DoesNotBlockItsClientIfTheSweeperIsFaster(t *testing.T) {
 			time.Sleep(time.Minute) // The cleanup gives up.
 			o.down.Store(false)
 			if _, err := c.Acquire(t.Context(), "x", options); err != nil {
-				t.Errorf("with %d slots: %v", slots, err)
+				t.Errorf("the next Acquire, with %d slots, failed: %v", slots, err)
 			}
 		})
 	}
@@ -192,7 +194,8 @@ func TestOrphan_IsNotReleasedOnceItIsKeptAgain(t *testing.T) {
 	})
 }
 
-// A grant whose revoke or reclaim has failed may still protect work, until the program calls Release.
+// A grant whose revoke or reclaim has failed may still protect work. The client must not treat it as an
+// orphan and release it, unless the program calls Release.
 func TestOrphan_AFailedRevokeOrReclaimLeavesNoneBeforeRelease(t *testing.T) {
 	for marker, end := range ownEndings {
 		for name, tt := range map[string]struct {
@@ -224,7 +227,7 @@ func TestOrphan_AFailedRevokeOrReclaimLeavesNoneBeforeRelease(t *testing.T) {
 					for _, wait := range []time.Duration{0, time.Minute} {
 						l, err := c.Acquire(t.Context(), "x", client.AcquireOptions{Wait: wait})
 						if errors.Is(err, client.ErrNotAcquired) == tt.free {
-							t.Errorf("with a wait of %v, Acquire has returned %v", wait, err)
+							t.Errorf("with a wait of %v, Acquire returned %v; want the lease to be free: %v", wait, err, tt.free)
 						}
 						_ = l.Release()
 					}

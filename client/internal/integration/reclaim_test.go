@@ -66,7 +66,7 @@ func leaveGrant(t *testing.T, api *client.API, holder string) wire.Grant {
 	return g
 }
 
-func TestClient_Reclaim_LateCopySparesTheSuccessor(t *testing.T) {
+func TestClient_Reclaim_DelayedRequestDoesNotEndALaterGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)
 		leaveGrant(t, api, "a")
@@ -163,7 +163,8 @@ func TestClient_Reclaim_OwnLeaseCountsByTheNewTTL(t *testing.T) {
 	})
 }
 
-// An acquire without a wait would take the request out of the queue.
+// A reclaim with a wait is repeated after a failover. The client must not begin the repetition with an
+// acquire without a wait, because that would take the request out of the queue.
 func TestAPI_Reclaim_RepeatedRequestKeepsItsPosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)

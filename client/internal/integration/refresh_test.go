@@ -13,9 +13,9 @@ import (
 	"leasehold/cluster/clustertest"
 )
 
-// What was set last stays, although a try of an earlier change was held up and arrives
-// later.
-func TestLease_SetValueAndRefresh_LateTryUndoesNothing(t *testing.T) {
+// The latest value and TTL stay in effect, even if a delayed attempt of an earlier change arrives
+// afterwards.
+func TestLease_SetValueAndRefresh_DelayedAttemptUndoesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)
 		a := holder(t, c, "a")
@@ -24,35 +24,35 @@ func TestLease_SetValueAndRefresh_LateTryUndoesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		leader := clustertest.AddressOf(c.Leader().ID())
-		heldUp := func(change func() error) {
+		delayFirstAttempt := func(change func() error) {
 			t.Helper()
 			c.Net.Delay("a:1", leader, 8*time.Second)
 			time.AfterFunc(100*time.Millisecond, func() { c.Net.Delay("a:1", leader, 0) })
 			begun := time.Now()
 			if err := change(); err != nil || time.Since(begun) < time.Second {
-				t.Errorf("inconclusive: %v after %v", err, time.Since(begun))
+				t.Errorf("inconclusive: the change returned %v after %v, want success after a delay of at least 1s", err, time.Since(begun))
 			}
 		}
-		heldUp(func() error { return l.SetValue(t.Context(), "old") })
+		delayFirstAttempt(func() error { return l.SetValue(t.Context(), "old") })
 		if err := l.SetValue(t.Context(), "new"); err != nil {
 			t.Error(err)
 		}
-		heldUp(func() error { return l.Refresh(t.Context(), 2*time.Second) })
+		delayFirstAttempt(func() error { return l.Refresh(t.Context(), 2*time.Second) })
 		if err := l.Refresh(t.Context(), 30*time.Second); err != nil {
 			t.Error(err)
 		}
-		time.Sleep(20 * time.Second) // they have arrived
+		time.Sleep(20 * time.Second) // the delayed attempts arrive
 		seen, err := api.Lease(t.Context(), "x", client.Linearizable)
 		if err != nil || seen.Value != "new" || l.Value() != "new" || seen.TTLMillis != 30_000 || l.TTL() != 30*time.Second {
-			t.Errorf("the lease has %q and %d ms, for its holder %q and %v; %v", seen.Value, seen.TTLMillis, l.Value(), l.TTL(), err)
+			t.Errorf("the server has %q and %d ms, and the client has %q and %v (error %v); want new and 30s on both", seen.Value, seen.TTLMillis, l.Value(), l.TTL(), err)
 		}
 		_ = l.Release()
 	})
 }
 
-// The same if a proxy holds the try up. Its own connection stays, so the server cannot see
-// that the client has given up.
-func TestLease_SetValue_LateTryThroughAProxy(t *testing.T) {
+// An attempt that a proxy delays does not undo a later change either. The proxy keeps its own
+// connection open, so the server cannot see that the client has abandoned the attempt.
+func TestLease_SetValue_AttemptDelayedByAProxyUndoesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)
 		network := c.Net.Host("a:1")
@@ -74,19 +74,19 @@ func TestLease_SetValue_LateTryThroughAProxy(t *testing.T) {
 			}
 		}
 		if proxy.late.Load() {
-			t.Error("inconclusive: the first try has arrived already")
+			t.Error("inconclusive: the first attempt has already arrived")
 		}
 		time.Sleep(10 * time.Second)
 		if seen, err := api.Lease(t.Context(), "x", client.Linearizable); err != nil || seen.Value != "new" || !proxy.late.Load() {
-			t.Errorf("the lease has %q, %v; the first try has arrived: %v", seen.Value, err, proxy.late.Load())
+			t.Errorf("the value is %q (error %v), and the first attempt has arrived: %v; want new and true", seen.Value, err, proxy.late.Load())
 		}
 	})
 }
 
-// slowProxy passes the first renewal on after 8 s, and everything else at once.
+// slowProxy forwards the first renewal after 8 s, and all other requests immediately.
 type slowProxy struct {
 	http.RoundTripper
-	heldUp, late atomic.Bool // the first renewal has come, and has gone on
+	heldUp, late atomic.Bool // the first renewal has been received, and has been forwarded
 }
 
 func (p *slowProxy) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -104,8 +104,9 @@ func (p *slowProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, r.Context().Err()
 }
 
-// While nobody knows whether a shorter TTL has taken effect, the lease counts by it.
-func TestLease_Refresh_UnknownOutcome(t *testing.T) {
+// While the outcome of a request for a shorter TTL is unknown, the lease computes its deadline from the
+// shorter TTL.
+func TestLease_Refresh_UnknownOutcome_UsesTheShorterTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newCluster(t)
 		a := holder(t, c, "a")
@@ -113,13 +114,13 @@ func TestLease_Refresh_UnknownOutcome(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, id := range []string{"n1", "n2", "n3"} { // they hear, and cannot answer
+		for _, id := range []string{"n1", "n2", "n3"} { // the nodes receive requests, but their responses are lost
 			c.Net.Cut(clustertest.AddressOf(id), "a:1")
 		}
 		go func() { _ = l.Refresh(t.Context(), 2*time.Second) }()
 		b, err := holder(t, c, "b").Acquire(t.Context(), "x", client.AcquireOptions{Wait: 30 * time.Second})
 		if err != nil || l.State() != client.Lost {
-			t.Errorf("b: %v, and for a it is %v until %v", err, l.State(), time.Until(l.Deadline()))
+			t.Errorf("the next holder got %v while the first lease is %v with %v left, want a grant and lost", err, l.State(), time.Until(l.Deadline()))
 		}
 		c.Net.HealAll()
 		_ = b.Release()

@@ -37,14 +37,14 @@ func TestSlots_ReadersShareAGenerationThatAWriterExceeds(t *testing.T) {
 			t.Errorf("the second reader has slot %d and generation %d, want 2 and %d", second.Slot(), second.Generation(), first.Token())
 		}
 		if _, err := c.Acquire(first.Context(), "x", client.AcquireOptions{Wait: time.Hour}); !errors.Is(err, client.ErrHeld) {
-			t.Errorf("waiting as a writer under a reader's context returned %v", err)
+			t.Errorf("waiting as a writer under a reader's context returned %v, want ErrHeld", err)
 		}
 		time.Sleep(3 * time.Hour) // Both slots are renewed.
 		if err := (client.Leases{first, second}).Release(); err != nil {
 			t.Fatal(err)
 		}
 		if writer := holdSlot(t, c, client.AcquireOptions{}, "x"); writer.Slot() != 0 || writer.Generation() != writer.Token() {
-			t.Errorf("the writer has slot %d and generation %d", writer.Slot(), writer.Generation())
+			t.Errorf("the writer has slot %d and generation %d, want 0 and its token", writer.Slot(), writer.Generation())
 		}
 	})
 }
@@ -58,7 +58,7 @@ func TestSlots_AReclaimReplacesOnlyTheHoldersLowestSlot(t *testing.T) {
 		holdSlot(t, c, o, "x~2")
 		holdSlot(t, s.Client("c"), o, "x~4")
 		if !errors.Is(old.Err(), client.ErrLost) || other.Err() != nil || kept.Err() != nil {
-			t.Errorf("the three slots have the errors %v, %v and %v", other.Err(), old.Err(), kept.Err())
+			t.Errorf("the three slots have the errors %v, %v and %v; want ErrLost only for the second", other.Err(), old.Err(), kept.Err())
 		}
 	})
 }
@@ -107,7 +107,7 @@ func TestSlots_ARevokeOfAnotherSlotDoesNotHideAnEarlierRevoke(t *testing.T) {
 			response, err := pass()
 			switch r.URL.Path {
 			case "/v1/revoke":
-				return problem(r, http.StatusForbidden, "forbidden") // only the request is a sign
+				return problem(r, http.StatusForbidden, "forbidden") // the client must react to its own request, not to the response
 			case "/v1/acquire":
 				l, _ := c.API().Lease(t.Context(), "x~2", client.Linearizable)
 				_, _ = c.API().Revoke(t.Context(), wire.RevokeRequest{Name: l.Name, Token: l.Token, Reason: "test"})
@@ -150,7 +150,7 @@ func TestSlots_OneCallReclaimsAtMostOneSlot(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				if call(ctx, c, o); !reclaimed.Load() || inUse.Err() != nil {
-					t.Errorf("a reclaim was sent: %v; the second slot has the error %v", reclaimed.Load(), inUse.Err())
+					t.Errorf("a reclaim was sent: %v, and the second slot has the error %v; want true and nil", reclaimed.Load(), inUse.Err())
 				}
 			})
 		})
@@ -169,7 +169,7 @@ func TestSlots_ASlotAndTheWholeLeaseAreNeverBothHeld(t *testing.T) {
 			s.Revoke(old.Name(), "test")
 			next, err := c.Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Hour, Slots: slots[1]})
 			if err != nil || !errors.Is(old.Err(), client.ErrLost) {
-				t.Errorf("%s is %v after the acquire of %s has returned %v", old.Name(), old.State(), next.Name(), err)
+				t.Errorf("%s is %v after the acquire of %s has returned %v, want lost and no error", old.Name(), old.State(), next.Name(), err)
 			}
 		})
 	}
@@ -186,7 +186,7 @@ func TestSlots_EndWhenTheirLeaseIsReadAsFree(t *testing.T) {
 		}
 		s.Revoke("x~1", "test")
 		if signsOfAnEnd["read"](t.Context(), c, wire.Lease{}); !errors.Is(l.Err(), client.ErrLost) {
-			t.Errorf("the slot is %v", l.State())
+			t.Errorf("after the lease was read as free, the slot is %v; want lost", l.State())
 		}
 	})
 }
@@ -243,7 +243,7 @@ func TestSlots_AReclaimWaitsThroughAnOutage(t *testing.T) {
 		begun := time.Now()
 		_, err := c.API().Acquire(t.Context(), request)
 		if took := time.Since(begun); !errors.Is(err, client.ErrWaitTimeout) || took > 121*time.Second {
-			t.Errorf("a wait of 2m ended after %v with the error %v", took, err)
+			t.Errorf("a wait of 2m ended after %v with the error %v, want ErrWaitTimeout on time", took, err)
 		}
 	})
 }

@@ -15,13 +15,13 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A backup is the state at one index, though leadership changes while it is read. Without a
-// leader there is none, but from a node that is asked for what it has.
-func TestAPI_Snapshot(t *testing.T) {
+// A backup contains the state at one index, even if the leader changes during the download. Without a
+// leader, only a stale backup is available.
+func TestAPI_Snapshot_IsConsistentAcrossALeaderChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)
 		const leases = 200
-		for i := range leases { // too much for what is buffered on the way
+		for i := range leases { // more data than the connection can buffer
 			_, err := api.Acquire(t.Context(), wire.AcquireRequest{
 				Name: fmt.Sprint("jobs/", i), Holder: "h", TTLMillis: 3_600_000, Value: strings.Repeat("x", 4096),
 			})
@@ -38,17 +38,17 @@ func TestAPI_Snapshot(t *testing.T) {
 		if _, err := io.ReadFull(file, begin); err != nil {
 			t.Fatal(err)
 		}
-		was := c.Leader()
-		if _, err := was.Transfer(t.Context(), ""); err != nil {
+		oldLeader := c.Leader()
+		if _, err := oldLeader.Transfer(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
-		c.Until("another node leads", func() bool { return c.Leader() != was })
+		c.Until("another node leads", func() bool { return c.Leader() != oldLeader })
 		if _, err := api.Acquire(t.Context(), wire.AcquireRequest{Name: "late", Holder: "h", TTLMillis: 1000}); err != nil {
 			t.Fatal(err)
 		}
 		state, err := fsm.ReadSnapshot(io.MultiReader(bytes.NewReader(begin), file))
 		if err != nil || state.Len() != leases || state.Get("late") != nil {
-			t.Errorf("%d leases, %v", state.Len(), err)
+			t.Errorf("the backup has %d leases (error %v), want the %d from before the transfer", state.Len(), err, leases)
 		}
 
 		for _, from := range c.Running() {
@@ -58,7 +58,7 @@ func TestAPI_Snapshot(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		if _, err := api.Snapshot(t.Context(), client.Linearizable); !errors.Is(err, client.ErrUnavailable) {
-			t.Errorf("without a leader: %v", err)
+			t.Errorf("a linearizable backup without a leader returned %v, want ErrUnavailable", err)
 		}
 		old, err := api.Snapshot(t.Context(), client.Stale)
 		if err != nil {
@@ -66,7 +66,7 @@ func TestAPI_Snapshot(t *testing.T) {
 		}
 		defer old.Close()
 		if state, err = fsm.ReadSnapshot(old); err != nil || state.Len() < leases {
-			t.Errorf("a stale one: %v", err)
+			t.Errorf("reading the stale backup returned %v, want at least %d leases", err, leases)
 		}
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"leasehold/client"
 )
 
-// Whoever waits for a change hears of each: uncertain, held again, uncertain, lost.
-func TestLease_Changed(t *testing.T) {
+// Changed signals every change of state: to uncertain, back to held, to uncertain again, and to lost.
+func TestLease_Changed_SignalsEveryChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newCluster(t)
 		a := holder(t, c, "a")
@@ -33,12 +33,12 @@ func TestLease_Changed(t *testing.T) {
 			select {
 			case <-changed:
 			case <-time.After(time.Minute):
-				t.Fatalf("nothing was told after %v, seen %v", time.Since(begun), seen)
+				t.Fatalf("no change was signalled for a minute, %v into the test; the states so far are %v", time.Since(begun), seen)
 			}
 		}
 		want := []client.State{client.Held, client.Uncertain, client.Held, client.Uncertain, client.Lost}
 		if !slices.Equal(seen, want) {
-			t.Errorf("seen %v, want %v", seen, want)
+			t.Errorf("the states were %v, want %v", seen, want)
 		}
 		c.Net.HealAll()
 	})

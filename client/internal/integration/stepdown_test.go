@@ -11,9 +11,10 @@ import (
 	"leasehold/client"
 )
 
-// A leader that is asked from outside ends its work, and the next one leads. The request is
-// no error of Elect, whatever lead makes of the end of its context; an error of lead is.
-func TestClient_Elect_StepDown(t *testing.T) {
+// A send on StepDown cancels the leader's context. The lease stays held until the function has
+// returned, and then the other client leads. Elect does not treat the context's error as a failure, but
+// it returns any other error of the function.
+func TestClient_Elect_StepDown_HandsOverToTheNextClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newCluster(t)
 		ctx, stop := context.WithCancelCause(t.Context())
@@ -26,14 +27,14 @@ func TestClient_Elect_StepDown(t *testing.T) {
 				err := cl.Elect(ctx, "x", client.ElectOptions{StepDown: stepDown}, func(ctx context.Context, l *client.Lease) error {
 					leads <- l.Holder()
 					<-ctx.Done()
-					time.Sleep(time.Second) // it comes to its end
+					time.Sleep(time.Second) // the work takes time to stop
 					if l.State() != client.Held {
-						t.Errorf("it is %v before its leader has ended", l.State())
+						t.Errorf("the lease is %v before the function has returned, want held", l.State())
 					}
 					return ctx.Err()
 				})
 				if !errors.Is(err, errStopped) {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("Elect of %s returned %v, want the cause of its context", name, err)
 				}
 			})
 			time.Sleep(time.Second)
@@ -43,7 +44,7 @@ func TestClient_Elect_StepDown(t *testing.T) {
 			case leader := <-leads:
 				return leader
 			case <-time.After(time.Minute):
-				t.Fatal("nobody leads anew")
+				t.Fatal("no client became the leader within a minute")
 				return ""
 			}
 		}
@@ -64,7 +65,7 @@ func TestClient_Elect_StepDown(t *testing.T) {
 			return boom
 		})
 		if err != boom {
-			t.Errorf("got %v, want the error of lead", err)
+			t.Errorf("Elect returned %v, want the error of its function", err)
 		}
 	})
 }

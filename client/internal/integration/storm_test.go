@@ -18,19 +18,18 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// storm is many calls through one client, most of which share requests.
+// storm makes many concurrent calls through one client, so that most calls are sent in batches.
 type storm struct {
 	*testing.T
 	api    *client.API
 	ttl    time.Duration
-	tokens sync.Map     // request ids by token
-	calls  atomic.Int64 // that were made
-	ended  atomic.Int64 // of them, those that their callers gave up
+	tokens sync.Map     // request IDs by token
+	calls  atomic.Int64 // number of calls made
+	ended  atomic.Int64 // number of calls that ended with their context
 }
 
-// Whatever ends a call, be it an answer, its caller, a deadline or the death of a leader, it
-// gets its own answer or none, and nothing is left of it: no grant for longer than its TTL,
-// and no goroutine.
+// Calls are cancelled and time out at random while leaders crash. No call may receive the response to
+// another call. One TTL after the last call, no grant and no goroutine of the client may be left.
 func TestAPI_SharedRequests_Storm(t *testing.T) {
 	calls := 100_000
 	if testing.Short() {
@@ -66,66 +65,67 @@ func TestAPI_SharedRequests_Storm(t *testing.T) {
 			c.Start(leader)
 		}
 		callers.Wait()
-		t.Logf("%d calls, of which %d were given up, and %d leaders killed", s.calls.Load(), s.ended.Load(), kills)
+		t.Logf("%d calls were made, %d were cancelled, and %d leaders were killed", s.calls.Load(), s.ended.Load(), kills)
 		if kills == 0 || s.ended.Load() == 0 {
-			t.Error("inconclusive: nothing went wrong")
+			t.Error("inconclusive: no leader was killed, or no call was cancelled")
 		}
-		c.Leader() // the last one gives each lease its whole TTL again
+		c.Leader() // a new leader restarts the TTL of every lease
 		time.Sleep(s.ttl + time.Second)
 		left, err := api.Leases(t.Context(), client.LeasesQuery{})
 		if err != nil || len(left.Leases) != 1 || left.Leases[0].Token != taken.Token {
-			t.Errorf("a TTL later %d leases are held, %v: %+v", len(left.Leases), err, left.Leases)
+			t.Errorf("one TTL later, %d leases are held (error %v), want only the lease \"taken\": %+v", len(left.Leases), err, left.Leases)
 		}
 		stacks := make([]byte, 1<<20)
 		for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
 			if strings.Contains(stack, "\nleasehold/client.") {
-				t.Errorf("this is left:\n%s", stack)
+				t.Errorf("a goroutine of the client is still running:\n%s", stack)
 			}
 		}
 	})
 }
 
-// cycle acquires, renews and releases a lease, as far as it gets.
+// cycle first requests a lease that is held. Then it acquires, renews and releases a lease of its own.
 func (s *storm) cycle(random *rand.Rand, id string) {
 	a := wire.AcquireRequest{Name: "l/" + id, Holder: "h/" + id, RequestID: "r-" + id, Value: id, TTLMillis: s.ttl.Milliseconds()}
 	refused := a
 	refused.Name, refused.RequestID = "taken", "t-"+id
-	if _, err := storming(s, random, s.api.Acquire, refused); !s.wasCancelled(err) {
+	if _, err := callOrCancel(s, random, s.api.Acquire, refused); !s.wasCancelled(err) {
 		e, _ := errors.AsType[*client.Error](err)
 		if !errors.Is(err, client.ErrHeld) || e.RequestID != refused.RequestID || e.Lease == nil || e.Lease.Name != "taken" {
-			s.Errorf("%s: the lease is taken: got %v, %+v", id, err, e)
+			s.Errorf("%s: acquiring the held lease returned %v (%+v), want ErrHeld for this request", id, err, e)
 		}
 	}
-	g, err := storming(s, random, s.api.Acquire, a)
+	g, err := callOrCancel(s, random, s.api.Acquire, a)
 	if err != nil {
 		if !s.wasCancelled(err) {
 			s.Errorf("%s: acquire: %v", id, err)
 		}
 		if !errors.Is(err, client.ErrUnknown) {
 			if l, err := s.api.Lease(s.Context(), a.Name, client.Linearizable); err != nil || l.State != wire.StateFree || l.Last != nil {
-				s.Errorf("%s: nothing happened, but it is %+v, %v", id, l, err)
+				s.Errorf("%s: the acquire reported no effect, but the lease is %+v (error %v)", id, l, err)
 			}
 		}
 		return
 	}
 	if g.Name != a.Name || g.Holder != a.Holder || g.RequestID != a.RequestID || g.Value != a.Value {
-		s.Errorf("%s: got the grant %+v", id, g)
+		s.Errorf("%s: got the grant %+v, which belongs to another call", id, g)
 	}
 	if other, twice := s.tokens.LoadOrStore(g.Token, id); twice {
 		s.Errorf("%s and %s have the token %d", id, other, g.Token)
 	}
-	renewed, err := storming(s, random, s.api.Renew, wire.RenewRequest{Name: a.Name, Holder: a.Holder, Token: g.Token})
+	renewed, err := callOrCancel(s, random, s.api.Renew, wire.RenewRequest{Name: a.Name, Holder: a.Holder, Token: g.Token})
 	if err == nil && (renewed.Token != g.Token || renewed.Value != id) || err != nil && !s.wasCancelled(err) {
-		s.Errorf("%s: renew: %+v, %v", id, renewed, err)
+		s.Errorf("%s: Renew = %+v, %v; want this call's grant or a cancellation", id, renewed, err)
 	}
-	released, err := storming(s, random, s.api.Release, wire.ReleaseRequest{Name: a.Name, Holder: a.Holder, Token: g.Token})
+	released, err := callOrCancel(s, random, s.api.Release, wire.ReleaseRequest{Name: a.Name, Holder: a.Holder, Token: g.Token})
 	if err == nil && (released.Token != g.Token || released.Name != a.Name) || err != nil && !s.wasCancelled(err) {
-		s.Errorf("%s: release: %+v, %v", id, released, err)
+		s.Errorf("%s: Release = %+v, %v; want this call's release or a cancellation", id, released, err)
 	}
 }
 
-// storming makes a call whose caller may cancel it.
-func storming[Q, A any](s *storm, random *rand.Rand, call func(context.Context, Q) (A, error), request Q) (A, error) {
+// callOrCancel makes a call. In half of the cases, it cancels the call or lets it time out at a random
+// moment.
+func callOrCancel[Q, A any](s *storm, random *rand.Rand, call func(context.Context, Q) (A, error), request Q) (A, error) {
 	s.calls.Add(1)
 	ctx, cancel := context.WithCancel(s.Context())
 	defer cancel()

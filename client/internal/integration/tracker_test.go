@@ -10,12 +10,13 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Whoever makes the TTL of a held lease shorter, its holder gives up before the server
-// does: at once if it is this client, else from the next renewal on.
+// When a request shortens the TTL of a held lease, the holder must still give up before the server
+// expires the grant. The lease adopts the new TTL immediately if its own client made the request, and
+// otherwise with its next renewal.
 func TestLease_Deadline_FollowsTheTTLOfTheServer(t *testing.T) {
 	for _, tt := range []struct {
 		by        string
-		ttl, next time.Duration // and when the renewal after that has surely come
+		ttl, next time.Duration // the initial TTL, and the time until the lease must know the new TTL
 	}{{"a", 30 * time.Second, 0}, {"elsewhere", 4 * time.Second, 1400 * time.Millisecond}} {
 		synctest.Test(t, func(t *testing.T) {
 			c, api := newCluster(t)
@@ -33,25 +34,24 @@ func TestLease_Deadline_FollowsTheTTLOfTheServer(t *testing.T) {
 			}
 			time.Sleep(tt.next)
 			if l.TTL() != short || time.Until(l.Deadline()) > short || l.State() != client.Held {
-				t.Fatalf("by %s: TTL %v, %v, until %v", tt.by, l.TTL(), l.State(), time.Until(l.Deadline()))
+				t.Fatalf("changed by %s: the lease has a TTL of %v and is %v with %v left, want 2s and held", tt.by, l.TTL(), l.State(), time.Until(l.Deadline()))
 			}
-			time.Sleep(5 * short) // it is renewed as often as that TTL wants
+			time.Sleep(5 * short) // the client must now renew more often
 			if l.State() != client.Held {
-				t.Fatalf("by %s: after five TTLs %v", tt.by, l.Err())
+				t.Fatalf("changed by %s: after five TTLs, the lease is not held; its error is %v", tt.by, l.Err())
 			}
 			c.Net.Crash("a:1")
 			b, err := holder(t, c, "b").Acquire(t.Context(), "x", client.AcquireOptions{Wait: time.Minute})
 			if err != nil || l.State() != client.Lost {
-				t.Errorf("by %s: b has it, %v, and for a it is %v", tt.by, err, l.State())
+				t.Errorf("changed by %s: the next holder got %v while the first lease is %v, want a grant and lost", tt.by, err, l.State())
 			}
 			_ = b.Release()
 		})
 	}
 }
 
-// A lease is over at once when another call of its client ends the grant, or learns that
-// there is a newer one.
-func TestLease_Err_KnowsWhatItsClientKnows(t *testing.T) {
+// A lease ends immediately when another call of its client ends the grant, or reveals a newer grant.
+func TestLease_EndsWhenAnotherCallRevealsItsEnd(t *testing.T) {
 	for name, tt := range map[string]struct {
 		do    func(*testing.T, *client.Client, *client.Lease, *client.API) error
 		state client.State
@@ -60,7 +60,7 @@ func TestLease_Err_KnowsWhatItsClientKnows(t *testing.T) {
 		"reclaimed": {func(t *testing.T, a *client.Client, _ *client.Lease, _ *client.API) error {
 			l, err := a.Acquire(t.Context(), "x", client.AcquireOptions{Reclaim: true})
 			if err == nil && l.State() != client.Held {
-				t.Errorf("the newer one is %v", l.State())
+				t.Errorf("the new lease is %v, want held", l.State())
 			}
 			return err
 		}, client.Lost, "reclaimed"},
@@ -89,11 +89,11 @@ func TestLease_Err_KnowsWhatItsClientKnows(t *testing.T) {
 			_, err := a.API().Leases(t.Context(), client.LeasesQuery{})
 			return err
 		}, client.Lost, ""},
-		"asked for the request": {func(t *testing.T, a *client.Client, l *client.Lease, api *client.API) error {
+		"request looked up": {func(t *testing.T, a *client.Client, l *client.Lease, api *client.API) error {
 			_, err := a.API().Requests(t.Context(), replace(t, api, l), "x")
 			return err
 		}, client.Lost, ""},
-		"written under": {func(t *testing.T, a *client.Client, l *client.Lease, api *client.API) error {
+		"write refused": {func(t *testing.T, a *client.Client, l *client.Lease, api *client.API) error {
 			replace(t, api, l)
 			if _, err := a.API().PutRegister(t.Context(), "r", wire.WriteRequest{Lease: "x", Token: l.Token()}); !errors.Is(err, client.ErrStaleToken) {
 				return err
@@ -114,24 +114,24 @@ func TestLease_Err_KnowsWhatItsClientKnows(t *testing.T) {
 					t.Fatal(err)
 				}
 				if took := time.Since(begun); took > time.Second {
-					t.Fatalf("inconclusive: it took %v", took)
+					t.Fatalf("inconclusive: the call took %v, want at most 1s", took)
 				}
 				lost, _ := errors.AsType[*client.LostError](l.Err())
 				if l.State() != tt.state || tt.how != "" && (lost == nil || lost.How != tt.how || lost.Index == 0) {
-					t.Errorf("it is %v, %v", l.State(), l.Err())
+					t.Errorf("the lease is %v with the error %v, want %v and the reason %q", l.State(), l.Err(), tt.state, tt.how)
 				}
 				select {
 				case <-l.Done():
 				default:
-					t.Error("its context has not ended")
+					t.Error("the lease's context has not ended")
 				}
 			})
 		})
 	}
 }
 
-// replace gives the lease to another behind the back of its client, and returns the id of that
-// request.
+// replace uses another client to revoke the grant of l and to give the lease to another holder. It
+// returns the request ID of the new grant.
 func replace(t *testing.T, api *client.API, l *client.Lease) string {
 	t.Helper()
 	if _, err := api.Revoke(t.Context(), wire.RevokeRequest{Name: "x", Token: l.Token(), Reason: "test"}); err != nil {

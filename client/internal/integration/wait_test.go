@@ -58,9 +58,9 @@ func newCluster(t *testing.T) (*clustertest.Cluster, *client.API) {
 	return c, cl
 }
 
-// Clients that wait are granted in the order of the queue, each once, although
-// the leader dies, or freezes, in the middle.
-func TestAPI_Acquire_Wait_LeaderDies(t *testing.T) {
+// Each waiter is granted the lease exactly once and in the order of the queue, although the leader
+// crashes or is isolated when half of the waiters have been served.
+func TestAPI_Acquire_Wait_KeepsTheOrderAcrossAFailover(t *testing.T) {
 	for _, how := range []string{"crash", "isolate"} {
 		t.Run(how, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestAPI_Acquire_Wait_LeaderDies(t *testing.T) {
 						holder := fmt.Sprint("w", i)
 						g, err := cl.Acquire(t.Context(), wire.AcquireRequest{Name: "l", Holder: holder, TTLMillis: 60_000, WaitMillis: 120_000})
 						if err != nil {
-							t.Errorf("%s: %v", holder, err)
+							t.Errorf("the acquire of %s failed: %v", holder, err)
 							return
 						}
 						mu.Lock()
@@ -96,7 +96,7 @@ func TestAPI_Acquire_Wait_LeaderDies(t *testing.T) {
 							}
 						}
 						if _, err := cl.Release(t.Context(), wire.ReleaseRequest{Name: "l", Holder: holder, Token: g.Token}); err != nil {
-							t.Errorf("%s releases: %v", holder, err)
+							t.Errorf("the release of %s failed: %v", holder, err)
 						}
 					})
 					time.Sleep(10 * time.Millisecond)
@@ -106,15 +106,15 @@ func TestAPI_Acquire_Wait_LeaderDies(t *testing.T) {
 				}
 				all.Wait()
 				if len(order) != waiters || !slices.IsSorted(order) {
-					t.Errorf("granted in the order %v", order)
+					t.Errorf("the lease was granted in the order %v, want all %d waiters in order", order, waiters)
 				}
 			})
 		})
 	}
 }
 
-// A wait that is over is an error of its own, and the place is given up.
-func TestAPI_Acquire_Wait_Timeout(t *testing.T) {
+// When the wait time ends, Acquire returns ErrWaitTimeout and the waiter leaves the queue.
+func TestAPI_Acquire_Wait_TimeoutLeavesTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, cl := newCluster(t)
 		if _, err := cl.Acquire(t.Context(), wire.AcquireRequest{Name: "l", Holder: "a", TTLMillis: 60_000, LockDelayMillis: 5000}); err != nil {
@@ -123,20 +123,19 @@ func TestAPI_Acquire_Wait_Timeout(t *testing.T) {
 		begun := time.Now()
 		_, err := cl.Acquire(t.Context(), wire.AcquireRequest{Name: "l", Holder: "b", TTLMillis: 60_000, WaitMillis: 30_000})
 		if took := time.Since(begun); !errors.Is(err, client.ErrWaitTimeout) || took < 30*time.Second || took > 31*time.Second {
-			t.Errorf("got %v after %v", err, took)
+			t.Errorf("Acquire returned %v after %v, want ErrWaitTimeout after 30s", err, took)
 		}
 		if l, err := cl.Lease(t.Context(), "l", client.Linearizable); err != nil || l.Waiters != 0 || l.Holder != "a" {
-			t.Errorf("then the lease is %+v, %v", l, err)
+			t.Errorf("after the timeout, the lease is %+v (error %v); want holder a and no waiters", l, err)
 		}
 		time.Sleep(31 * time.Second)
 		if _, err := cl.Acquire(t.Context(), wire.AcquireRequest{Name: "l", Holder: "b", TTLMillis: 60_000}); !errors.Is(err, lease.ErrCooling) {
-			t.Errorf("after the expiry: got %v, want that it is cooling", err)
+			t.Errorf("Acquire after the expiry returned %v, want ErrCooling", err)
 		}
 	})
 }
 
-// A caller that stops waiting leaves the queue.
-func TestAPI_Acquire_Wait_Cancelled(t *testing.T) {
+func TestAPI_Acquire_Wait_CancellationLeavesTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, cl := newCluster(t)
 		if _, err := cl.Acquire(t.Context(), wire.AcquireRequest{Name: "l", Holder: "a", TTLMillis: 60_000}); err != nil {
@@ -145,18 +144,18 @@ func TestAPI_Acquire_Wait_Cancelled(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		if _, err := cl.Acquire(ctx, wire.AcquireRequest{Name: "l", Holder: "b", TTLMillis: 60_000, WaitMillis: 30_000}); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v", err)
+			t.Errorf("Acquire returned %v, want DeadlineExceeded", err)
 		}
 		time.Sleep(20 * time.Millisecond)
 		if l, err := cl.Lease(t.Context(), "l", client.Linearizable); err != nil || l.Waiters != 0 {
-			t.Errorf("then the lease is %+v, %v", l, err)
+			t.Errorf("after the cancellation, the lease is %+v (error %v); want no waiters", l, err)
 		}
 	})
 }
 
-// Each try asks to wait for what is left of the wait, and one that is out of
-// bounds goes to the server as it is.
-func TestAPI_Acquire_Wait_Left(t *testing.T) {
+// Each attempt requests only the remaining wait time. A wait above the server's limit is sent
+// unchanged, so that the server can reject it.
+func TestAPI_Acquire_Wait_RetriesSendTheRemainingTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var waits []int64
 		network := clustertest.Prepare(t, 1, clustertest.Options{}).Net.Host("n1:8000")
@@ -166,7 +165,7 @@ func TestAPI_Acquire_Wait_Left(t *testing.T) {
 		}
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/livez" {
-				return // the client looks whether this server lives
+				return // the client's health check
 			}
 			var a wire.AcquireRequest
 			body, _ := io.ReadAll(r.Body)
@@ -190,22 +189,22 @@ func TestAPI_Acquire_Wait_Left(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ask := wire.AcquireRequest{Name: "l", Holder: "a", TTLMillis: 1000, WaitMillis: 3000}
-		if g, err := cl.Acquire(t.Context(), ask); err != nil || g.Token != 7 {
-			t.Fatalf("got %+v, %v", g, err)
+		request := wire.AcquireRequest{Name: "l", Holder: "a", TTLMillis: 1000, WaitMillis: 3000}
+		if g, err := cl.Acquire(t.Context(), request); err != nil || g.Token != 7 {
+			t.Fatalf("Acquire = %+v, %v; want token 7", g, err)
 		}
 		if len(waits) != 3 || waits[0] != 3000 || waits[1] > 1000 || waits[1] < 900 || waits[2] != 0 {
-			t.Errorf("the server was asked to wait %v ms", waits)
+			t.Errorf("the attempts had waits of %v ms, want 3000, almost 1000, and 0", waits)
 		}
-		ask.WaitMillis = 600_001
-		if _, err := cl.Acquire(t.Context(), ask); err != nil || waits[3] != 600_001 {
-			t.Errorf("out of bounds: %v ms, %v", waits[3], err)
+		request.WaitMillis = 600_001
+		if _, err := cl.Acquire(t.Context(), request); err != nil || waits[3] != 600_001 {
+			t.Errorf("a wait above the limit was sent as %v ms (error %v), want 600001", waits[3], err)
 		}
 	})
 }
 
-// A server that falls silent while a request waits there is given up for another.
-func TestAPI_Acquire_Wait_SilentServer(t *testing.T) {
+// If the server at which a request waits stops responding, the client moves to the new leader.
+func TestAPI_Acquire_Wait_LeavesASilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, cl := newCluster(t)
 		a, err := cl.Acquire(t.Context(), wire.AcquireRequest{Name: "l", Holder: "a", TTLMillis: 600_000})
@@ -218,11 +217,11 @@ func TestAPI_Acquire_Wait_SilentServer(t *testing.T) {
 		b.Go(func() {
 			g, err := cl.Acquire(t.Context(), wire.AcquireRequest{Name: "l", Holder: "b", TTLMillis: 60_000, WaitMillis: 600_000})
 			if err != nil || g.Holder != "b" {
-				t.Errorf("b got %+v, %v", g, err)
+				t.Errorf("the waiter got %+v, %v; want a grant for b", g, err)
 			}
 		})
 		time.Sleep(time.Second)
-		c.Isolate(leader) // it can say so to nobody
+		c.Isolate(leader) // with the next line, nothing that the old leader sends arrives
 		c.Net.Cut(clustertest.AddressOf(leader), "client:1")
 		n := c.Leader(slices.DeleteFunc([]string{"n1", "n2", "n3"}, func(id string) bool { return id == leader })...)
 		time.Sleep(time.Second)
@@ -231,7 +230,7 @@ func TestAPI_Acquire_Wait_SilentServer(t *testing.T) {
 		}
 		b.Wait()
 		if took := time.Since(begun); took > 12*time.Second {
-			t.Errorf("granted after %v", took)
+			t.Errorf("the waiter was granted the lease after %v, want at most 12s", took)
 		}
 	})
 }

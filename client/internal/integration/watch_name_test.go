@@ -10,8 +10,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A watch of one name gives what happens to it, and nothing of names that begin with it.
-func TestAPI_Watch_Name(t *testing.T) {
+// A watch of the name x yields the events of x, but not the events of xy.
+func TestAPI_Watch_Name_IgnoresLongerNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, api := newCluster(t)
 		a := holder(t, c, "a")
@@ -24,23 +24,23 @@ func TestAPI_Watch_Name(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			time.Sleep(3 * time.Second) // they are renewed together, by entries that do more than one thing
+			time.Sleep(3 * time.Second) // the leases are renewed together, so one log entry has events of both
 			_ = leases.Release()
 		}()
 		kinds := make(map[string]int)
 		for ev, err := range api.Watch(ctx, client.WatchOptions{Name: "x"}) {
 			if err != nil {
-				t.Fatalf("%v, after %v", err, kinds)
+				t.Fatalf("the watch failed with %v after the events %v", err, kinds)
 			}
 			if ev.Name != "x" && ev.Kind != wire.KindLeader || ev.More {
-				t.Errorf("event %+v", ev)
+				t.Errorf("got the event %+v, want only events of x or of a new leader, without More", ev)
 			}
 			if kinds[ev.Kind]++; ev.Kind == wire.KindReleased {
 				break
 			}
 		}
 		if kinds[wire.KindGranted] != 1 || kinds[wire.KindRenewed] < 3 {
-			t.Errorf("events %v", kinds)
+			t.Errorf("got the events %v, want one grant and at least 3 renewals", kinds)
 		}
 	})
 }

@@ -20,20 +20,19 @@ import (
 	"leasehold/lease"
 )
 
-// happened is what a test compares of an event.
-type happened struct {
+// eventSummary contains the fields of an event that the test compares.
+type eventSummary struct {
 	Index, Token uint64
 	Kind, Why    string
 	More         bool
 }
 
-// logged returns the events of a log: those that an empty table yields when the log
-// is applied to it.
-func logged(t *testing.T, n *cluster.Node, upto uint64) (all []happened) {
+// replayLog applies the node's log to an empty table, up to the index upto, and returns the events.
+func replayLog(t *testing.T, n *cluster.Node, upto uint64) (all []eventSummary) {
 	t.Helper()
 	page, err := n.Log(1, 1<<30)
 	if err != nil || page.First != 1 {
-		t.Fatalf("the log begins at %d, %v", page.First, err)
+		t.Fatalf("the log begins at %d (error %v), want 1", page.First, err)
 	}
 	table := new(lease.Table)
 	for _, e := range page.Entries {
@@ -42,15 +41,15 @@ func logged(t *testing.T, n *cluster.Node, upto uint64) (all []happened) {
 		}
 		events := table.Apply(lease.Entry{Index: e.Index, Term: e.Term, At: e.At}, e.Command).Events
 		for i, ev := range events {
-			all = append(all, happened{ev.Index, ev.Token, string(ev.Kind), ev.Why(), i < len(events)-1})
+			all = append(all, eventSummary{ev.Index, ev.Token, string(ev.Kind), ev.Why(), i < len(events)-1})
 		}
 	}
 	return all
 }
 
-// A watch that begins before anything happens, and during which every node is
-// killed and comes back, sees what the log says: every event, in order, once.
-func TestAPI_Watch_RollingKill(t *testing.T) {
+// A watch from the start of the log receives every event exactly once and in order, although each node
+// in turn crashes and restarts.
+func TestAPI_Watch_SeesEveryEventDuringARollingRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Serve: func(n *cluster.Node) http.Handler {
 			cfg := httpapi.DefaultConfig()
@@ -77,11 +76,11 @@ func TestAPI_Watch_RollingKill(t *testing.T) {
 
 		var moves int
 		var seen []wire.Event
-		enough, stop := context.WithCancel(t.Context())
+		watchCtx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() {
 			options := client.WatchOptions{Since: new(uint64(0)), Moved: func(string, error) { moves++ }}
-			for ev, err := range cl.Watch(enough, options) {
+			for ev, err := range cl.Watch(watchCtx, options) {
 				if err != nil {
 					if !errors.Is(err, context.Canceled) {
 						t.Errorf("the watch ended: %v", err)
@@ -93,7 +92,7 @@ func TestAPI_Watch_RollingKill(t *testing.T) {
 		})
 		writing, stopWriting := context.WithCancel(t.Context())
 		for i := range 4 {
-			running.Go(func() { write(writing, cl, i) })
+			running.Go(func() { generateLoad(writing, cl, i) })
 		}
 		for _, id := range []string{"n1", "n2", "n3"} {
 			time.Sleep(2 * time.Second)
@@ -104,18 +103,18 @@ func TestAPI_Watch_RollingKill(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		stopWriting()
-		time.Sleep(time.Second) // what is under way ends
+		time.Sleep(time.Second) // the requests in flight finish
 		leader := c.Leader()
 		upto := leader.Applied().Index
-		time.Sleep(time.Second) // and reaches the watch
+		time.Sleep(time.Second) // their events reach the watch
 		stop()
 		running.Wait()
 
-		want := logged(t, leader, upto)
-		var got []happened
+		want := replayLog(t, leader, upto)
+		var got []eventSummary
 		for _, ev := range seen {
 			if ev.Index <= upto {
-				got = append(got, happened{ev.Index, ev.Token, ev.Kind, ev.Why, ev.More})
+				got = append(got, eventSummary{ev.Index, ev.Token, ev.Kind, ev.Why, ev.More})
 			}
 		}
 		for i := range max(len(got), len(want)) {
@@ -128,15 +127,16 @@ func TestAPI_Watch_RollingKill(t *testing.T) {
 		for _, ev := range got {
 			kinds[ev.Kind]++
 		}
-		// Else the test has shown nothing.
-		if moves == 0 || kinds["leader"] < 2 || kinds["granted"] < 50 || !slices.ContainsFunc(got, func(h happened) bool { return h.More }) {
-			t.Errorf("inconclusive: %d moves, %v", moves, kinds)
+		// The run must have included a change of server, a new leader and an entry with several events.
+		if moves == 0 || kinds["leader"] < 2 || kinds["granted"] < 50 || !slices.ContainsFunc(got, func(h eventSummary) bool { return h.More }) {
+			t.Errorf("inconclusive: the watch moved %d times and saw the events %v", moves, kinds)
 		}
 	})
 }
 
-// write acquires, waits for, releases and forgets a few leases until ctx ends.
-func write(ctx context.Context, c *client.API, n int) {
+// generateLoad acquires two contended leases until ctx ends. It releases most grants, and lets the
+// others expire.
+func generateLoad(ctx context.Context, c *client.API, n int) {
 	for i := 0; ctx.Err() == nil; i++ {
 		g, err := c.Acquire(ctx, wire.AcquireRequest{
 			Name: fmt.Sprintf("jobs/%d", i%2), Holder: fmt.Sprintf("h%d", n), TTLMillis: 500, WaitMillis: 1000,
