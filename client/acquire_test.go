@@ -18,10 +18,10 @@ import (
 	"leasehold/lease"
 )
 
-// Negative durations are refused by name, and nothing is sent. Above all, a wait that has
-// just run out is not taken for Forever.
-func TestClient_Acquire_RefusesTimes(t *testing.T) {
-	c, err := New(Config{Servers: []string{dead(t)}})
+// Acquire and Elect reject a negative duration with a FieldError that names the option, without sending
+// a request. In particular, a wait that has just become negative is not mistaken for Forever.
+func TestClient_Acquire_RejectsNegativeDurations(t *testing.T) {
+	c, err := New(Config{Servers: []string{unusedAddress(t)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,22 +37,22 @@ func TestClient_Acquire_RefusesTimes(t *testing.T) {
 	} {
 		_, err := c.Acquire(t.Context(), "a", tt.options)
 		if refused, ok := err.(*lease.FieldError); !ok || refused.Field != tt.field {
-			t.Errorf("%+v: %v, want a refusal of %s", tt.options, err, tt.field)
+			t.Errorf("Acquire with %+v returned %v, want a FieldError for %s", tt.options, err, tt.field)
 		}
 		err = c.Elect(t.Context(), "a", ElectOptions{AcquireOptions: tt.options}, func(context.Context, *Lease) error { return nil })
 		if refused, ok := err.(*lease.FieldError); !ok || refused.Field != tt.field {
-			t.Errorf("elect with %+v: %v, want a refusal of %s", tt.options, err, tt.field)
+			t.Errorf("Elect with %+v returned %v, want a FieldError for %s", tt.options, err, tt.field)
 		}
 	}
 	if err := c.Elect(t.Context(), "a", ElectOptions{}, nil); err == nil {
-		t.Error("nobody to lead, and no error")
+		t.Error("Elect with a nil function returned no error")
 	}
 }
 
 func TestClient_Durations_AreRoundedUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sent wire.AcquireRequest
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			if r.Method == http.MethodPost {
 				_ = json.NewDecoder(r.Body).Decode(&sent)
 			}
@@ -61,13 +61,13 @@ func TestClient_Durations_AreRoundedUp(t *testing.T) {
 		defer c.Close()
 		l := mustAcquire(t, c, "x", AcquireOptions{TTL: time.Second / 3, Wait: time.Second + 1, LockDelay: 1})
 		if sent.TTLMillis != 334 || sent.WaitMillis != 1001 || sent.LockDelayMillis != 1 || l.TTL() != 334*time.Millisecond {
-			t.Errorf("sent %+v, and the lease counts %v", sent, l.TTL())
+			t.Errorf("Acquire sent %+v and the lease has a TTL of %v, want all durations rounded up to milliseconds", sent, l.TTL())
 		}
 		if err := l.Refresh(t.Context(), 2*time.Second/3); err != nil || sent.TTLMillis != 667 || l.TTL() != 667*time.Millisecond {
-			t.Errorf("Refresh returned %v and sent %d ms, and the lease counts %v", err, sent.TTLMillis, l.TTL())
+			t.Errorf("Refresh returned %v and sent %d ms, and the lease has a TTL of %v; want 667 ms", err, sent.TTLMillis, l.TTL())
 		}
 		if longest := roundUp(math.MaxInt64); longest < maxWaitPerID {
-			t.Errorf("the longest duration is rounded to %v", longest)
+			t.Errorf("the longest duration is rounded to %v, want no overflow", longest)
 		}
 	})
 }
@@ -80,14 +80,15 @@ func TestLease_Refresh_ImpossibleTTL_KeepsTheLease(t *testing.T) {
 			_, viaAPI := c.API().Renew(t.Context(), wire.RenewRequest{Name: "x", Holder: "h", Token: l.Token(), TTLMillis: ttl.Milliseconds()})
 			for _, err := range []error{viaAPI, l.Refresh(t.Context(), ttl)} {
 				if _, refused := errors.AsType[*FieldError](err); !refused || l.State() != Held || l.TTL() != DefaultTTL {
-					t.Fatalf("TTL %v: %v; the lease is %v with a TTL of %v", ttl, err, l.State(), l.TTL())
+					t.Fatalf("changing the TTL to %v returned %v, and the lease is %v with a TTL of %v; want a FieldError and an unchanged lease", ttl, err, l.State(), l.TTL())
 				}
 			}
 		}
 	})
 }
 
-// A wait that its context ends is ErrNotAcquired only if a server was serving it.
+// When the context ends a wait, the error is ErrNotAcquired only if a server had queued the request.
+// Otherwise the error says that no server was available, or that the outcome is unknown.
 func TestClient_Acquire_Interrupted_KeepsTheReason(t *testing.T) {
 	queues := func(readTime time.Duration) endpoint {
 		return func(r *http.Request) (*http.Response, error) {
@@ -118,7 +119,7 @@ func TestClient_Acquire_Interrupted_KeepsTheReason(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := holding(t, map[string]endpoint{"a:1": tt.server}, "a:1")
+				c := clientOf(t, map[string]endpoint{"a:1": tt.server}, "a:1")
 				defer c.Close()
 				_, err := c.Acquire(within(t, tt.timeout), "x", AcquireOptions{Wait: Forever})
 				for _, sentinel := range []error{ErrUnavailable, ErrUnknown, ErrNotAcquired} {
@@ -137,7 +138,7 @@ func TestClient_Acquire_Interrupted_KeepsTheReason(t *testing.T) {
 func TestClient_Acquire_Forever_OutlastsAFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, begun := newGrants(), time.Now()
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			if time.Since(begun) < time.Minute {
 				return reply(wire.Problem{Status: 429, Code: "too_many_waiters"})
 			}
@@ -154,12 +155,13 @@ func TestClient_Acquire_Forever_OutlastsAFullQueue(t *testing.T) {
 		reports := 0
 		_, err = c.Acquire(WithTrouble(t.Context(), func(error) { reports++ }), "x", AcquireOptions{Wait: Forever})
 		if err != nil || reports < 10 || reports > 12 {
-			t.Errorf("%v after %d reports, want a lease and a report every 5 s", err, reports)
+			t.Errorf("Acquire returned %v after %d reports, want a lease and a report every 5 s", err, reports)
 		}
 	})
 }
 
-// However an Acquire fails, no acquire is sent once it has returned, not even to clean up.
+// After a failed Acquire has returned, the client sends no more acquire requests, not even as part of
+// its cleanup.
 func TestClient_Acquire_SendsNoAcquireAfterReturning(t *testing.T) {
 	noLeader := func(*http.Request) (*http.Response, error) {
 		return reply(wire.Problem{Status: 503, Code: "no_leader"})
@@ -176,7 +178,7 @@ func TestClient_Acquire_SendsNoAcquireAfterReturning(t *testing.T) {
 						}
 						return down(r)
 					}
-					c := holding(t, map[string]endpoint{"a:1": node, "b:2": node}, "a:1", "b:2")
+					c := clientOf(t, map[string]endpoint{"a:1": node, "b:2": node}, "a:1", "b:2")
 					defer c.Close()
 					if _, err := c.Acquire(within(t, time.Second), "x", o); err == nil {
 						t.Fatal("acquired without a server")
@@ -197,16 +199,16 @@ func losesFirstGrant(g *grants) endpoint {
 	var lost atomic.Bool
 	return func(r *http.Request) (*http.Response, error) {
 		if r.URL.Path == "/v1/acquire" && !lost.Swap(true) {
-			return deaf(g)(r)
+			return dropsResponses(g)(r)
 		}
 		return g.RoundTrip(r)
 	}
 }
 
-func TestClient_Acquire_IsNotRefusedByItsOwnLeftover(t *testing.T) {
+func TestClient_Acquire_IsNotBlockedByItsOwnAbandonedGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		c := holding(t, map[string]endpoint{"a:1": losesFirstGrant(g)}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": losesFirstGrant(g)}, "a:1")
 		defer c.Close()
 		if _, err := c.Acquire(within(t, time.Second), "x", AcquireOptions{}); err == nil || g.until("x").IsZero() {
 			t.Fatalf("the first Acquire returned %v, want an error and a grant at the server", err)
@@ -242,7 +244,7 @@ func TestClient_Acquire_CancelledAfterRedirect_ReleasesGrant(t *testing.T) {
 			resp.StatusCode, resp.Header = http.StatusTemporaryRedirect, http.Header{"Location": {"http://b:2/v1/acquire"}}
 			return resp, err
 		}
-		c := holding(t, map[string]endpoint{"a:1": former, "b:2": next}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": former, "b:2": next}, "a:1")
 		defer c.Close()
 		if _, err := c.Acquire(within(t, time.Second), "x", AcquireOptions{Wait: Forever, TTL: time.Hour}); err == nil || g.until("x").IsZero() {
 			t.Fatalf("Acquire returned %v, want an error and a grant at the server", err)
@@ -278,7 +280,7 @@ func TestAPI_Withdraw_ReleasesOnlyTheGrantOfItsRequest(t *testing.T) {
 func TestClient_Keep_OutlastsAnOutageLongerThanTheTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			if time.Since(begun) < 3*time.Second {
 				return refuse(r)
 			}
@@ -292,41 +294,41 @@ func TestClient_Keep_OutlastsAnOutageLongerThanTheTTL(t *testing.T) {
 	})
 }
 
-// A wait for ever outlasts servers that are all away for longer than one request may wait,
-// and says within seconds that it finds none.
-func TestClient_Acquire_Forever_OutlastsTheServers(t *testing.T) {
+// A wait of Forever survives an outage that is longer than the longest wait of one request. The client
+// reports the outage within seconds, and repeatedly.
+func TestClient_Acquire_Forever_SurvivesALongOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, begun := newGrants(), time.Now()
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			if time.Since(begun) < 25*time.Minute {
 				return refuse(r)
 			}
 			return g.RoundTrip(r)
 		}}, "a:1")
 		defer c.Close()
-		var told []time.Duration
+		var reportTimes []time.Duration
 		ctx := WithTrouble(t.Context(), func(err error) {
 			if !errors.Is(err, ErrUnavailable) {
-				t.Errorf("told %v", err)
+				t.Errorf("the client reported %v, want ErrUnavailable", err)
 			}
-			told = append(told, time.Since(begun))
+			reportTimes = append(reportTimes, time.Since(begun))
 		})
 		if _, err := c.Acquire(ctx, "x", AcquireOptions{Wait: Forever}); err != nil {
-			t.Errorf("after %v: %v", time.Since(begun), err)
+			t.Errorf("Acquire returned after %v with %v, want a lease", time.Since(begun), err)
 		}
-		if len(told) < 100 || told[0] > 10*time.Second {
-			t.Errorf("told %d times, first %v", len(told), told[:min(1, len(told))])
+		if len(reportTimes) < 100 || reportTimes[0] > 10*time.Second {
+			t.Errorf("the outage was reported %d times, first after %v; want at least 100 reports, the first within 10s", len(reportTimes), reportTimes[:min(1, len(reportTimes))])
 		}
 	})
 }
 
-// A try that got no answer may arrive after another was refused. What it is granted then is
-// given back.
-func TestClient_Acquire_Refused_GivesBackALateGrant(t *testing.T) {
+// An attempt that got no response may reach the leader after another attempt was refused. If the late
+// attempt is granted, the client releases that grant.
+func TestClient_Acquire_Refused_ReleasesALateGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
 		silent := func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path == "/v1/acquire" { // it arrives when the lease is free
+			if r.URL.Path == "/v1/acquire" { // the request reaches the leader when the lease is free again
 				body, _ := io.ReadAll(r.Body)
 				time.AfterFunc(400*time.Millisecond, func() {
 					late, _ := http.NewRequest("POST", "http://b:2/v1/acquire", bytes.NewReader(body))
@@ -335,7 +337,7 @@ func TestClient_Acquire_Refused_GivesBackALateGrant(t *testing.T) {
 			}
 			return hang(r)
 		}
-		c := holding(t, map[string]endpoint{"a:1": silent, "b:2": g.RoundTrip}, "a:1", "b:2")
+		c := clientOf(t, map[string]endpoint{"a:1": silent, "b:2": g.RoundTrip}, "a:1", "b:2")
 		defer c.Close()
 		other, err := New(Config{Servers: []string{"b:2"}, Holder: "other", HTTPClient: &http.Client{Transport: network{"b:2": g.RoundTrip}}})
 		if err != nil {
@@ -348,11 +350,11 @@ func TestClient_Acquire_Refused_GivesBackALateGrant(t *testing.T) {
 		}
 		time.AfterFunc(395*time.Millisecond, func() { _ = l.Release() })
 		if _, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: time.Hour}); !errors.Is(err, ErrHeld) {
-			t.Fatalf("got %v", err)
+			t.Fatalf("Acquire returned %v, want ErrHeld", err)
 		}
 		time.Sleep(time.Second)
 		if until := g.until("x"); time.Now().Before(until) {
-			t.Errorf("nobody has it, until %v from now", time.Until(until))
+			t.Errorf("the late grant was not released, and lasts for another %v", time.Until(until))
 		}
 	})
 }
@@ -382,7 +384,7 @@ func TestReclaim_IsNotRepeatedAfterTheGrantHasEnded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var reclaims, waits atomic.Uint64
-				c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+				c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 					if r.URL.Path != "/v1/acquire" {
 						return reply(wire.Problem{Status: 410, Code: "lease_lost"})
 					}
@@ -415,7 +417,7 @@ func TestReclaim_WithdrawalEndsTheReplacedLeaseFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var older atomic.Pointer[Lease]
 		atRelease := make(chan State, 1)
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			var a wire.AcquireRequest
 			switch {
 			case r.URL.Query().Has("name"):
@@ -448,7 +450,7 @@ func TestReclaim_WithdrawalEndsTheReplacedLeaseFirst(t *testing.T) {
 func TestReclaim_GrantThatArrivesLateIsNotReturned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var first atomic.Pointer[wire.AcquireRequest]
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			var a wire.AcquireRequest
 			switch {
 			case r.URL.Path != "/v1/acquire", json.NewDecoder(r.Body).Decode(&a) != nil, a.Reclaim:

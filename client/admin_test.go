@@ -12,8 +12,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Whoever opened a backup may take any time before and while he reads it.
-func TestAPI_Snapshot_SlowReader(t *testing.T) {
+// No timeout applies once Snapshot has returned, so the caller may read the backup slowly.
+func TestAPI_Snapshot_AllowsASlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := network{"a:1": func(r *http.Request) (*http.Response, error) {
 			body := &untilCancelled{r.Context().Err, strings.NewReader("state")}
@@ -28,13 +28,14 @@ func TestAPI_Snapshot_SlowReader(t *testing.T) {
 			time.Sleep(time.Minute)
 			one := make([]byte, 1)
 			if _, err := io.ReadFull(file, one); err != nil || rune(one[0]) != want {
-				t.Fatalf("got %q, %v", one, err)
+				t.Fatalf("reading one byte returned %q, %v; want %q", one, err, want)
 			}
 		}
 	})
 }
 
-// untilCancelled is a body as a real transport gives it: it breaks off with the context.
+// untilCancelled is a response body that fails once the request's context has ended, like the body of a
+// real transport.
 type untilCancelled struct {
 	err func() error
 	io.Reader
@@ -47,8 +48,9 @@ func (b *untilCancelled) Read(p []byte) (int, error) {
 	return b.Reader.Read(p)
 }
 
-// Servers that do not answer cost no more than the timeout, also where a try may take longer.
-func TestAPI_Timeout_BoundsTheTries(t *testing.T) {
+// If no server responds, a call ends at Config.Timeout, even if the timeout of a single attempt is
+// longer.
+func TestAPI_Timeout_LimitsAllAttempts(t *testing.T) {
 	for name, call := range map[string]func(*testing.T, *API) error{
 		"backup": func(t *testing.T, api *API) error { _, err := api.Snapshot(t.Context(), Linearizable); return err },
 		"status": func(t *testing.T, api *API) error { _, err := api.Status(t.Context(), "a:1"); return err },
@@ -65,7 +67,7 @@ func TestAPI_Timeout_BoundsTheTries(t *testing.T) {
 				begun := time.Now()
 				err := call(t, api)
 				if took := time.Since(begun); took > timeout || !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrUnknown) {
-					t.Errorf("%v after %v", err, took)
+					t.Errorf("the call returned %v after %v, want ErrUnavailable or ErrUnknown within %v", err, took, timeout)
 				}
 			})
 		})

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// A waiting acquire may be on its way to several servers at once, each time with what is
-// left of its wait. The race detector sees to it that the tries share nothing.
-func TestAPI_Acquire_TriesSideBySide(t *testing.T) {
+// A waiting acquire may be in flight to several servers concurrently, and each attempt sends the
+// remaining wait time. The race detector checks that the attempts share no data.
+func TestAPI_Acquire_ConcurrentAttemptsDoNotRace(t *testing.T) {
 	for range 100 {
 		synctest.Test(t, func(t *testing.T) {
 			g, redirected := newGrants(), false
@@ -17,7 +17,7 @@ func TestAPI_Acquire_TriesSideBySide(t *testing.T) {
 				if r.URL.Path != "/v1/acquire" {
 					return hang(r)
 				}
-				time.Sleep(hedgeAfter + minProbePause) // just when the leader has been found, and is asked too
+				time.Sleep(hedgeAfter + minProbePause) // redirect just when a probe finds the leader
 				redirected = true
 				return follows("b:2")(r)
 			}
@@ -29,7 +29,7 @@ func TestAPI_Acquire_TriesSideBySide(t *testing.T) {
 			}
 			synctest.Wait()
 			if !redirected {
-				t.Error("inconclusive: there was one try")
+				t.Error("inconclusive: the first attempt was not redirected")
 			}
 		})
 	}

@@ -15,9 +15,9 @@ import (
 	"time"
 )
 
-// A client may be closed at any moment of its acquires. They all end with ErrClosed, and
-// when Close has returned nothing of them is left.
-func TestClient_Close_DuringAcquires(t *testing.T) {
+// A client may be closed at any moment during concurrent acquires. Every caller eventually gets
+// ErrClosed, and no lease is held once Close has returned.
+func TestClient_Close_DuringAcquires_LeavesNoLeaseHeld(t *testing.T) {
 	rounds := 100
 	if testing.Short() {
 		rounds = 20
@@ -26,7 +26,7 @@ func TestClient_Close_DuringAcquires(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(5, uint64(round)))
 			g := newGrants()
-			c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 				time.Sleep(time.Duration(rand.IntN(300)) * time.Microsecond)
 				return g.RoundTrip(r)
 			}}, "a:1")
@@ -60,17 +60,17 @@ func TestClient_Close_DuringAcquires(t *testing.T) {
 	}
 }
 
-// A lease that was waited for, and is still being confirmed when the client is closed, is
-// given back before Close returns: the program may end then.
-func TestClient_Close_WhileConfirming(t *testing.T) {
+// After a wait, the client confirms the grant with a renewal. If the client is closed during that
+// renewal, Close releases the grant before it returns, because the program may then exit.
+func TestClient_Close_ReleasesAGrantThatIsBeingConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			switch r.URL.Path {
 			case "/v1/renew":
 				return hang(r)
 			case "/v1/acquire":
-				time.Sleep(2 * time.Second) // the lease was held for that long
+				time.Sleep(2 * time.Second) // the request waits in the queue
 			case "/v1/release":
 				time.Sleep(50 * time.Millisecond)
 			}
@@ -92,16 +92,16 @@ func TestClient_Close_WhileConfirming(t *testing.T) {
 			t.Error("the lease is held after Close")
 		}
 		if err := <-acquired; !errors.Is(err, ErrClosed) {
-			t.Errorf("acquire: %v", err)
+			t.Errorf("Acquire returned %v, want ErrClosed", err)
 		}
 	})
 }
 
-// What hangs when a client is closed is given up after closeTimeout.
+// Close waits at most closeTimeout for a background release that gets no response.
 func TestClient_Close_IsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			switch r.URL.Path {
 			case "/v1/release":
 				return hang(r)
@@ -113,9 +113,9 @@ func TestClient_Close_IsBounded(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
 		if _, err := c.Acquire(ctx, "x", AcquireOptions{}); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("acquire: %v", err)
+			t.Errorf("Acquire returned %v, want DeadlineExceeded", err)
 		}
-		time.Sleep(time.Second) // the grant has come, and is being given back
+		time.Sleep(time.Second) // the grant has arrived, and its release is in flight
 		begun := time.Now()
 		_ = c.Close()
 		if took := time.Since(begun); g.count("/v1/release") > 0 || took > closeTimeout {
@@ -124,18 +124,18 @@ func TestClient_Close_IsBounded(t *testing.T) {
 	})
 }
 
-// Close also waits for a release that somebody else has just begun.
-func TestClient_Close_BesideARelease(t *testing.T) {
+// Close also waits for a release that another goroutine has just started.
+func TestClient_Close_WaitsForAConcurrentRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for range 50 {
 			g := newGrants()
-			c := holding(t, map[string]endpoint{"a:1": takes(time.Millisecond, g)}, "a:1")
+			c := clientOf(t, map[string]endpoint{"a:1": takes(time.Millisecond, g)}, "a:1")
 			l, err := c.Acquire(t.Context(), "x", AcquireOptions{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			released, closed := make(chan error, 1), make(chan error, 1)
-			c.renewer.mu.Lock() // so that both come to it at the same time
+			c.renewer.mu.Lock() // makes Release and Close reach the renewer at the same time
 			go func() { released <- l.Release() }()
 			<-l.Done()
 			go func() { closed <- c.Close() }()
@@ -145,17 +145,17 @@ func TestClient_Close_BesideARelease(t *testing.T) {
 			c.renewer.mu.Unlock()
 			whenClosed, until := <-closed, g.until("x")
 			if err := <-released; err != nil || whenClosed != nil || !until.IsZero() {
-				t.Fatalf("released: %v, closed: %v when the lease was held until %v", err, whenClosed, until)
+				t.Fatalf("Release returned %v, Close returned %v, and the server then held the lease until %v; want no errors and a free lease", err, whenClosed, until)
 			}
 		}
 	})
 }
 
-// A closing client does not wait long for what it cleans up.
-func TestClient_Close_IsQuickBesideASilentServer(t *testing.T) {
+// Close does not wait long for its cleanup if the server does not respond.
+func TestClient_Close_IsQuickDespiteASilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			switch r.URL.Path {
 			case "/v1/release":
 				return hang(r)
@@ -169,16 +169,16 @@ func TestClient_Close_IsQuickBesideASilentServer(t *testing.T) {
 		if _, err := c.Acquire(ctx, "x", AcquireOptions{}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second) // it has been granted, and is being given back
+		time.Sleep(time.Second) // the grant has arrived, and its release is in flight
 		begun := time.Now()
 		_ = c.Close()
 		if took := time.Since(begun); took > closeTimeout {
-			t.Errorf("it took %v", took)
+			t.Errorf("Close took %v, want at most %v", took, closeTimeout)
 		}
 	})
 }
 
-// outage makes a client of one server that refuses connections while down is set.
+// outage returns a client of one server, which refuses connections while down is set.
 func outage(t *testing.T, onError func(error)) (c *Client, g *grants, down *atomic.Bool) {
 	t.Helper()
 	g, down = newGrants(), new(atomic.Bool)
@@ -205,7 +205,7 @@ func TestConfig_OnError_ReceivesBackgroundErrors(t *testing.T) {
 		_ = mustAcquire(t, c, "released", AcquireOptions{}).Release()
 		time.Sleep(time.Minute)
 		if len(reports) > 0 {
-			t.Fatalf("with a healthy server: %v", <-reports)
+			t.Fatalf("OnError received %v although the server is healthy", <-reports)
 		}
 		down.Store(true)
 		troubles := 0
@@ -221,7 +221,7 @@ func TestConfig_OnError_ReceivesBackgroundErrors(t *testing.T) {
 			}
 		}
 		if len(seen) != 3 || seen["renew x"] == 0 || seen["lease x is lost, token 1"] != 1 || troubles == 0 || seen["wait for y"] != troubles {
-			t.Errorf("OnError received %v, and WithTrouble %d errors", seen, troubles)
+			t.Errorf("OnError received %v, and WithTrouble %d errors; want failed renewals, one loss, and every error of the wait", seen, troubles)
 		}
 	})
 }
@@ -238,7 +238,7 @@ func TestConfig_OnError_CannotBlockRenewalsOrClose(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 		if err := errors.Join(l.Err(), c.Close()); err != nil || calls.Load() != 1 {
-			t.Errorf("%v after %d calls of the hook, want no error and 1 call", err, calls.Load())
+			t.Errorf("got %v after %d calls of the hook, want no error and 1 call", err, calls.Load())
 		}
 	})
 }
@@ -253,7 +253,7 @@ func TestConfig_OnError_MayCloseTheClient(t *testing.T) {
 		down.Store(true)
 		time.Sleep(time.Minute)
 		if !closed.Load() || l.State() != Released {
-			t.Errorf("Close has returned: %v; the lease is %v", closed.Load(), l.State())
+			t.Errorf("Close has returned: %v, and the lease is %v; want true and released", closed.Load(), l.State())
 		}
 	})
 }
@@ -270,7 +270,7 @@ func TestReporter_KeepsTheLatestErrors(t *testing.T) {
 		close(resume)
 		synctest.Wait()
 		if len(got) != 1+maxReports || got[0] != "0" || got[1] != "36" || got[maxReports] != "99" {
-			t.Errorf("the hook received %v", got)
+			t.Errorf("the hook received %v, want the first error and the last %d", got, maxReports)
 		}
 	})
 }

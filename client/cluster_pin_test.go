@@ -14,12 +14,13 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// nodeOf is a node of one life of a cluster with the members a:1, b:2 and c:3.
+// nodeOf returns a node of a cluster with the members a:1, b:2 and c:3. Its responses name the origin
+// o, which is a cluster ID and a life. A restore from a backup starts a new life.
 func nodeOf(o origin, e endpoint) endpoint {
 	members := make([]wire.Member, 3)
 	members[0].Address, members[1].Address, members[2].Address = "a:1", "b:2", "c:3"
 	return func(r *http.Request) (*http.Response, error) {
-		resp, err := of(o.cluster, func(r *http.Request) (*http.Response, error) {
+		resp, err := inCluster(o.cluster, func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/v1/cluster" {
 				return reply(wire.Cluster{Members: members})
 			}
@@ -32,7 +33,8 @@ func nodeOf(o origin, e endpoint) endpoint {
 	}
 }
 
-// replaced is the endpoint before until the flag is set, and the endpoint after from then on.
+// replaced returns an endpoint that behaves like before while the flag is clear, and like after while
+// it is set.
 func replaced(flag *atomic.Bool, before, after endpoint) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
 		if flag.Load() {
@@ -42,8 +44,9 @@ func replaced(flag *atomic.Bool, before, after endpoint) endpoint {
 	}
 }
 
-// The given server is replaced by a node of another cluster or life. The client follows it only
-// if no other member responds, even a slow member without a leader.
+// The configured server is replaced by a node of a new or restored cluster. The client moves to that
+// cluster only if no member of the old cluster responds. Even a slow member without a leader prevents
+// the move.
 func TestClient_MovesOnlyWhenNoMemberResponds(t *testing.T) {
 	ours := origin{"c1", "first"}
 	slowWithoutLeader := func(*grants) endpoint {
@@ -73,7 +76,7 @@ func TestClient_MovesOnlyWhenNoMemberResponds(t *testing.T) {
 					var changed atomic.Bool
 					member := replaced(&changed, nodeOf(ours, first.RoundTrip), tt.members(first))
 					given := replaced(&changed, nodeOf(ours, first.RoundTrip), nodeOf(successor, second.RoundTrip))
-					c := holding(t, map[string]endpoint{"a:1": given, "b:2": member, "c:3": member}, "a:1")
+					c := clientOf(t, map[string]endpoint{"a:1": given, "b:2": member, "c:3": member}, "a:1")
 					defer c.Close()
 					time.Sleep(discoveryDelay)
 					if _, err := c.API().Lease(t.Context(), "x", ""); err != nil {
@@ -97,8 +100,9 @@ func TestClient_MovesOnlyWhenNoMemberResponds(t *testing.T) {
 	}
 }
 
-// One restored node is enough, although it is a minority of the given servers. Each call gives up
-// before the silent members count as gone.
+// The client moves to a restored cluster even if only one of its three servers responds. Each call
+// times out before the silent members count as gone, so the probe of the members must outlive the
+// calls.
 func TestAPI_FollowsARestoreDespiteShortTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
@@ -124,7 +128,8 @@ func TestAPI_FollowsARestoreDespiteShortTimeouts(t *testing.T) {
 	})
 }
 
-// An API learns no members, but it knows the leader to which it was redirected.
+// An API does not discover members, but it remembers the leader to which it was redirected. While that
+// node responds, the API does not move to a restored cluster.
 func TestAPI_StaysWithALeaderKnownFromARedirect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours := origin{"c1", "first"}
@@ -152,12 +157,14 @@ func TestAPI_StaysWithALeaderKnownFromARedirect(t *testing.T) {
 	})
 }
 
-// A vote that reaches nobody settles nothing, or the first node to start would become the home.
+// The client chooses its cluster by a vote among the configured servers. A vote in which no server
+// responds must decide nothing. Otherwise the client would choose the cluster of the first node to
+// start.
 func TestAPI_StartedBeforeItsServers_ChoosesTheMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var started atomic.Bool
-		ours := replaced(&started, hang, of("c1", grantsOf("c1").RoundTrip))
-		api := network{"a:1": replaced(&started, hang, of("c2", grantsOf("c2").RoundTrip)), "b:2": ours, "c:3": ours}.
+		ours := replaced(&started, hang, inCluster("c1", grantsOf("c1").RoundTrip))
+		api := network{"a:1": replaced(&started, hang, inCluster("c2", grantsOf("c2").RoundTrip)), "b:2": ours, "c:3": ours}.
 			client(t, Config{Servers: []string{"a:1", "b:2", "c:3"}})
 		defer api.Close()
 		if _, err := api.Lease(within(t, 9*time.Second), "x", ""); err == nil {
@@ -179,8 +186,8 @@ func TestLease_Release_DoesNotReachAnotherCluster(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var recreated atomic.Bool
 				second := grantsOf("c2")
-				node := replaced(&recreated, of("c1", grantsOf("c1").RoundTrip), of("c2", second.RoundTrip))
-				c := holding(t, map[string]endpoint{"a:1": node}, "a:1")
+				node := replaced(&recreated, inCluster("c1", grantsOf("c1").RoundTrip), inCluster("c2", second.RoundTrip))
+				c := clientOf(t, map[string]endpoint{"a:1": node}, "a:1")
 				defer c.Close()
 				old, err := c.Acquire(t.Context(), "x", AcquireOptions{})
 				if err != nil {
@@ -194,13 +201,13 @@ func TestLease_Release_DoesNotReachAnotherCluster(t *testing.T) {
 				}
 				current, err := c.Acquire(t.Context(), "x", AcquireOptions{})
 				if err != nil || current.Token() != old.Token() {
-					t.Fatalf("token %d after token %d: %v", current.Token(), old.Token(), err)
+					t.Fatalf("got token %d after token %d (error %v), want the same token in both clusters", current.Token(), old.Token(), err)
 				}
 				if !whileRetrying {
 					released <- old.Release()
 				}
 				if err := <-released; !errors.Is(err, ErrLost) {
-					t.Errorf("the release of the old lease returned %v", err)
+					t.Errorf("the release of the old lease returned %v, want ErrLost", err)
 				}
 				if current.Err() != nil || second.until("x").IsZero() {
 					t.Errorf("the new grant has ended: %v", current.Err())
@@ -220,8 +227,8 @@ func slowBy(d time.Duration, e endpoint) endpoint {
 	}
 }
 
-// The first server belongs to another cluster and grants the lease. The attempt ends before the
-// vote has heard from the majority.
+// The first server belongs to another cluster and grants the lease. The attempt times out before the
+// majority of the servers has reported its cluster.
 func TestClient_AttemptEndsDuringTheVote_AcceptsNoOtherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours := leaderOf("c1", 1)
@@ -244,7 +251,8 @@ func TestClient_AttemptEndsDuringTheVote_AcceptsNoOtherCluster(t *testing.T) {
 	})
 }
 
-// Each call ends before the vote does. The vote continues, so a later call succeeds.
+// Each call times out before the vote that chooses the cluster has ended. The vote continues in the
+// background, so a later call succeeds.
 func TestAPI_CallsEndDuringTheVote(t *testing.T) {
 	for name, calls := range map[string]int{"the vote completes": 4, "Close ends the search": 1} {
 		t.Run(name, func(t *testing.T) {
@@ -259,15 +267,15 @@ func TestAPI_CallsEndDuringTheVote(t *testing.T) {
 					_, err = api.Acquire(within(t, 150*time.Millisecond), acquireOf(i))
 				}
 				if calls > 1 && err != nil {
-					t.Errorf("the last call returned %v", err)
+					t.Errorf("the last call returned %v, want a grant", err)
 				}
 			})
 		})
 	}
 }
 
-// The new cluster has a grant with the name and token of an old lease. The old lease must neither
-// act under that grant nor take it for its own.
+// The new cluster has a grant with the name and token of an old lease. The old lease must not write
+// under that grant, change it or renew it.
 func TestLease_DoesNotContinueInAnotherCluster(t *testing.T) {
 	for name, use := range map[string]func(*testing.T, *Lease) error{
 		"Write": func(t *testing.T, l *Lease) error {
@@ -285,12 +293,12 @@ func TestLease_DoesNotContinueInAnotherCluster(t *testing.T) {
 				var recreated atomic.Bool
 				second := grantsOf("c2")
 				second.answer(http.MethodPost, "/v1/acquire", []byte(`{"name":"x","holder":"h","ttl_ms":10000}`))
-				c := holding(t, map[string]endpoint{"a:1": replaced(&recreated, leaderOf("c1", 1), of("c2", second.RoundTrip))}, "a:1")
+				c := clientOf(t, map[string]endpoint{"a:1": replaced(&recreated, leaderOf("c1", 1), inCluster("c2", second.RoundTrip))}, "a:1")
 				defer c.Close()
 				old := mustAcquire(t, c, "x", AcquireOptions{})
 				recreated.Store(true)
 				if _, lost := errors.AsType[*LostError](use(t, old)); !lost || old.State() != Lost {
-					t.Errorf("no loss was returned, or the old lease is not lost: it is %v", old.State())
+					t.Errorf("the old lease is %v, want a LostError and the state lost", old.State())
 				}
 				if name != "renewal" && second.count("/v1/registers/r")+second.count("/v1/renew") > 0 {
 					t.Error("the new cluster has applied the call")
@@ -300,17 +308,17 @@ func TestLease_DoesNotContinueInAnotherCluster(t *testing.T) {
 	}
 }
 
-// of is an endpoint of a node of that cluster: each answer names it, and requests for
-// another one are refused.
-func of(cluster string, e endpoint) endpoint {
+// inCluster makes e a node of the given cluster. Every response names the cluster in a header, and
+// requests for another cluster are refused.
+func inCluster(cluster string, e endpoint) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
-		answer := e
-		if asked := r.Header.Get(clusterHeader); asked != "" && asked != cluster {
-			answer = func(*http.Request) (*http.Response, error) {
+		handler := e
+		if wanted := r.Header.Get(clusterHeader); wanted != "" && wanted != cluster {
+			handler = func(*http.Request) (*http.Response, error) {
 				return reply(wire.Problem{Status: 421, Code: "other_cluster"})
 			}
 		}
-		resp, err := answer(r)
+		resp, err := handler(r)
 		if err == nil {
 			if resp.Header == nil {
 				resp.Header = make(http.Header)
@@ -321,8 +329,9 @@ func of(cluster string, e endpoint) endpoint {
 	}
 }
 
-// saysStatus answers a status request with the id of its cluster, and the rest as e does.
-func saysStatus(cluster string, e endpoint) endpoint {
+// withStatus responds to status requests as a leader of the given cluster, and passes all other
+// requests to e.
+func withStatus(cluster string, e endpoint) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
 		if r.URL.Path == "/v1/status" {
 			return reply(wire.Status{Role: "leader", Term: 1, ClusterID: cluster})
@@ -331,21 +340,21 @@ func saysStatus(cluster string, e endpoint) endpoint {
 	}
 }
 
-// A node of another cluster among the servers grants nothing while ours has no leader, and
-// tells no holder that its lease is lost: neither to a client from before, nor to a new one.
-func TestClient_NodeOfAnotherCluster_ServesNobody(t *testing.T) {
+// One of the configured servers belongs to another cluster. While the right cluster has no leader, that
+// server must neither grant the lease to a new client nor make an existing client lose its lease.
+func TestClient_NodeOfAnotherCluster_IsIgnoredDuringAnElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, other := newGrants(), newGrants()
 		other.cluster = "c2"
 		begun := time.Now()
-		ourNode := of("c1", func(r *http.Request) (*http.Response, error) {
+		ourNode := inCluster("c1", func(r *http.Request) (*http.Response, error) {
 			if d := time.Since(begun); d > 5*time.Second && d < 7*time.Second {
 				return reply(wire.Problem{Status: 503, Code: "no_leader"})
 			}
 			return ours.RoundTrip(r)
 		})
-		nodes := map[string]endpoint{"a:1": ourNode, "b:2": ourNode, "c:3": of("c2", other.RoundTrip)}
-		first := holding(t, nodes, "a:1", "b:2", "c:3")
+		nodes := map[string]endpoint{"a:1": ourNode, "b:2": ourNode, "c:3": inCluster("c2", other.RoundTrip)}
+		first := clientOf(t, nodes, "a:1", "b:2", "c:3")
 		l, err := first.Acquire(t.Context(), "x", AcquireOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -356,34 +365,34 @@ func TestClient_NodeOfAnotherCluster_ServesNobody(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := second.Acquire(t.Context(), "x", AcquireOptions{}); !errors.Is(err, ErrHeld) {
-			t.Errorf("the second got %v, want that it is held", err)
+			t.Errorf("the second client got %v, want ErrHeld", err)
 		}
 		time.Sleep(10 * time.Second)
 		if l.Err() != nil || len(other.held) != 0 {
-			t.Errorf("the first: %v; granted by the other cluster: %v", l.Err(), other.held)
+			t.Errorf("the first lease has the error %v, and the other cluster has granted %v; want neither", l.Err(), other.held)
 		}
 		first.Close()
 		second.Close()
 	})
 }
 
-// The same if that node is listed first, and if its version does not name its cluster in a
-// header.
-func TestClient_NodeOfAnotherClusterFirst_ServesNobody(t *testing.T) {
+// A node of another cluster is ignored even if it is listed first, and even if the nodes run an older
+// version that does not name its cluster in a header.
+func TestClient_NodeOfAnotherCluster_IsIgnoredWhenListedFirst(t *testing.T) {
 	for name, wrap := range map[string]func(string, endpoint) endpoint{
-		"with the header":    func(cluster string, e endpoint) endpoint { return of(cluster, saysStatus(cluster, e)) },
-		"without the header": saysStatus,
+		"with the header":    func(cluster string, e endpoint) endpoint { return inCluster(cluster, withStatus(cluster, e)) },
+		"without the header": withStatus,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ours, other := newGrants(), newGrants()
 				other.cluster = "c2"
-				c := holding(t, map[string]endpoint{
+				c := clientOf(t, map[string]endpoint{
 					"a:1": wrap("c1", ours.RoundTrip), "b:2": wrap("c1", ours.RoundTrip), "c:3": wrap("c2", other.RoundTrip),
 				}, "c:3", "a:1", "b:2")
 				l, err := c.Acquire(t.Context(), "x", AcquireOptions{})
 				if err != nil || l.ClusterID() != "c1" {
-					t.Fatalf("%+v, %v", l, err)
+					t.Fatalf("Acquire = %+v, %v; want a lease of cluster c1", l, err)
 				}
 				c.Close()
 			})
@@ -391,27 +400,27 @@ func TestClient_NodeOfAnotherClusterFirst_ServesNobody(t *testing.T) {
 	}
 }
 
-// The same for new clients while so many of ours are dead that the rest are not most of the
-// servers, however slowly they answer.
-func TestClient_NodeOfAnotherCluster_SomeOfOursDead(t *testing.T) {
+// Of four servers, one is down, two belong to c1 and respond slowly, and one belongs to c2. A new
+// client chooses c1, although two servers are not a majority.
+func TestClient_NodeOfAnotherCluster_IsIgnoredWhileAMemberIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, other := newGrants(), newGrants()
 		other.cluster = "c2"
 		slow := func(r *http.Request) (*http.Response, error) {
 			time.Sleep(100 * time.Millisecond)
-			return of("c1", saysStatus("c1", ours.RoundTrip))(r)
+			return inCluster("c1", withStatus("c1", ours.RoundTrip))(r)
 		}
-		c := holding(t, map[string]endpoint{
-			"a:1": refuse, "b:2": slow, "c:3": slow, "d:4": of("c2", saysStatus("c2", other.RoundTrip)),
+		c := clientOf(t, map[string]endpoint{
+			"a:1": refuse, "b:2": slow, "c:3": slow, "d:4": inCluster("c2", withStatus("c2", other.RoundTrip)),
 		}, "d:4", "a:1", "b:2", "c:3")
 		var all sync.WaitGroup
-		for _, name := range []string{"x", "y", "z"} { // each may be the first to hear of a cluster
+		for _, name := range []string{"x", "y", "z"} { // any of the calls may get the first response
 			all.Go(func() {
 				l, err := c.Acquire(t.Context(), name, AcquireOptions{})
 				if err != nil {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("acquiring %s failed: %v", name, err)
 				} else if got := l.ClusterID(); got != "c1" {
-					t.Errorf("%s was granted by cluster %s", name, got)
+					t.Errorf("%s was granted by cluster %s, want c1", name, got)
 				}
 			})
 		}
@@ -420,43 +429,43 @@ func TestClient_NodeOfAnotherCluster_SomeOfOursDead(t *testing.T) {
 	})
 }
 
-// Nor does it if it was one of ours, and only one is left of the others: that one has no
-// quorum, but knows of more nodes.
-func TestClient_NodeSetUpAnew_OneOfOursLeft(t *testing.T) {
+// One member was set up again as a cluster of its own, and another member is down. The vote is a tie,
+// so the client chooses the cluster with more members, although that cluster has no quorum.
+func TestClient_RecreatedNode_LosesATieToTheLargerCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other := newGrants()
 		other.cluster = "c2"
-		left := of("c1", func(r *http.Request) (*http.Response, error) {
+		left := inCluster("c1", func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/v1/status" {
-				time.Sleep(10 * time.Millisecond) // the other one is the first to answer
+				time.Sleep(10 * time.Millisecond) // the node of c2 responds first
 				return reply(wire.Status{Role: "candidate", ClusterID: "c1", Peers: make([]wire.PeerStatus, 2)})
 			}
 			return reply(wire.Problem{Status: 503, Code: "no_leader"})
 		})
-		c := holding(t, map[string]endpoint{"a:1": refuse, "b:2": left, "c:3": of("c2", saysStatus("c2", other.RoundTrip))}, "c:3", "a:1", "b:2")
+		c := clientOf(t, map[string]endpoint{"a:1": refuse, "b:2": left, "c:3": inCluster("c2", withStatus("c2", other.RoundTrip))}, "c:3", "a:1", "b:2")
 		if _, err := c.Acquire(t.Context(), "x", AcquireOptions{}); !errors.Is(err, ErrUnavailable) {
-			t.Errorf("got %v, want that no server can serve", err)
+			t.Errorf("Acquire returned %v, want ErrUnavailable", err)
 		}
 		c.Close()
 	})
 }
 
-// When most of the servers are of another cluster, it was created in the place of ours, and
-// is asked from then on.
-func TestAPI_ClusterCreatedAnew_IsAsked(t *testing.T) {
+// If a majority of the servers belongs to another cluster, that cluster has replaced the old cluster,
+// and the client moves to it.
+func TestAPI_MovesToARecreatedCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster, g := "c1", newGrants()
-		node := func(r *http.Request) (*http.Response, error) { return of(cluster, g.RoundTrip)(r) }
+		node := func(r *http.Request) (*http.Response, error) { return inCluster(cluster, g.RoundTrip)(r) }
 		api := network{"a:1": node, "b:2": node, "c:3": refuse}.client(t, Config{Servers: []string{"a:1", "b:2", "c:3"}})
 		for _, cluster = range []string{"c1", "c2"} {
 			if _, err := api.Lease(t.Context(), "x", Linearizable); err != nil {
-				t.Errorf("%s: %v", cluster, err)
+				t.Errorf("reading from cluster %s failed: %v", cluster, err)
 			}
 		}
 	})
 }
 
-// If nobody else is there the error says what is amiss.
+// If only a node of another cluster responds, the error names that node and both clusters.
 func TestAPI_NodeOfAnotherCluster_IsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, gone := newGrants(), false
@@ -464,24 +473,24 @@ func TestAPI_NodeOfAnotherCluster_IsNamed(t *testing.T) {
 			if gone {
 				return refuse(r)
 			}
-			return of("c1", g.RoundTrip)(r)
+			return inCluster("c1", g.RoundTrip)(r)
 		}
-		api := network{"a:1": node, "b:2": node, "c:3": of("c2", g.RoundTrip)}.client(t, Config{Servers: []string{"a:1", "b:2", "c:3"}})
+		api := network{"a:1": node, "b:2": node, "c:3": inCluster("c2", g.RoundTrip)}.client(t, Config{Servers: []string{"a:1", "b:2", "c:3"}})
 		if _, err := api.Lease(t.Context(), "x", Linearizable); err != nil {
 			t.Fatal(err)
 		}
 		gone = true
 		_, err := api.Lease(t.Context(), "x", Linearizable)
 		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "c:3: the node belongs to cluster c2, not to cluster c1") {
-			t.Errorf("got %v", err)
+			t.Errorf("Lease returned %v, want ErrUnavailable with the IDs of both clusters", err)
 		}
 	})
 }
 
-// Once a client is closed nothing goes out in its name, by whichever way it is asked.
-func TestClient_Closed_SaysSo(t *testing.T) {
+// After Close, every call of the client and of its API returns ErrClosed and sends no request.
+func TestClient_Closed_RejectsEveryCall(t *testing.T) {
 	g := newGrants()
-	c := holding(t, map[string]endpoint{"a:1": g.RoundTrip}, "a:1")
+	c := clientOf(t, map[string]endpoint{"a:1": g.RoundTrip}, "a:1")
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -491,9 +500,9 @@ func TestClient_Closed_SaysSo(t *testing.T) {
 		"Elect": func() error {
 			return c.Elect(ctx, "x", ElectOptions{}, func(context.Context, *Lease) error { return nil })
 		},
-		"Observe": func() error { return lastOf(c.Observe(ctx, "x")) },
-		"List":    func() error { return lastOf(c.List(ctx, "")) },
-		"Watch":   func() error { return lastOf(c.Watch(ctx, WatchOptions{})) },
+		"Observe": func() error { return lastError(c.Observe(ctx, "x")) },
+		"List":    func() error { return lastError(c.List(ctx, "")) },
+		"Watch":   func() error { return lastError(c.Watch(ctx, WatchOptions{})) },
 		"API.Revoke": func() error {
 			_, err := api.Revoke(ctx, wire.RevokeRequest{Name: "x", Token: 1, Reason: "r"})
 			return err
@@ -503,28 +512,27 @@ func TestClient_Closed_SaysSo(t *testing.T) {
 		"API.Acquire": func() error { _, err := api.Acquire(ctx, acquireA); return err },
 	} {
 		if err := call(); !errors.Is(err, ErrClosed) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s returned %v, want ErrClosed", what, err)
 		}
 	}
 	if len(g.calls) != 0 {
-		t.Errorf("the server was asked: %v", g.calls)
+		t.Errorf("the server received %v, want no requests", g.calls)
 	}
 }
 
-// A watch that is under way ends too.
 func TestClient_Close_EndsAWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var asked []string
-		c := holding(t, map[string]endpoint{"a:1": streams(&asked, saysAndGoesOn(beat(10)))}, "a:1")
+		var requests []string
+		c := clientOf(t, map[string]endpoint{"a:1": streams(&requests, sendsThenHeartbeats(heartbeatFrame(10)))}, "a:1")
 		time.AfterFunc(5*time.Second, func() { c.Close() })
-		if err := lastOf(c.Watch(t.Context(), WatchOptions{})); !errors.Is(err, ErrClosed) {
-			t.Errorf("got %v", err)
+		if err := lastError(c.Watch(t.Context(), WatchOptions{})); !errors.Is(err, ErrClosed) {
+			t.Errorf("the watch ended with %v, want ErrClosed", err)
 		}
 	})
 }
 
-// lastOf returns the error with which an iteration ends.
-func lastOf[T any](all func(func(T, error) bool)) (last error) {
+// lastError returns the error with which an iteration ends.
+func lastError[T any](all func(func(T, error) bool)) (last error) {
 	all(func(_ T, err error) bool { last = err; return true })
 	return last
 }

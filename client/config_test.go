@@ -8,8 +8,7 @@ import (
 	"leasehold/utf8text"
 )
 
-// Servers are understood with and without a scheme, and nothing more than an
-// address is accepted.
+// A server is a host and a port, with an optional scheme. A path, a query or credentials are rejected.
 func TestParseServer(t *testing.T) {
 	for _, tt := range []struct{ server, want string }{
 		{"127.0.0.1:8001", "http://127.0.0.1:8001"},
@@ -40,7 +39,6 @@ func TestParseServer(t *testing.T) {
 	}
 }
 
-// A configuration that cannot work is refused when the client is made.
 func TestNewAPI_RefusesABadConfig(t *testing.T) {
 	for name, config := range map[string]Config{
 		"no server":        {},
@@ -50,12 +48,12 @@ func TestNewAPI_RefusesABadConfig(t *testing.T) {
 		"negative try":     {Servers: []string{"n1:1"}, TryTimeout: -time.Second},
 	} {
 		if _, err := NewAPI(config); err == nil {
-			t.Errorf("%s: no error", name)
+			t.Errorf("%s: NewAPI returned no error", name)
 		}
 	}
 }
 
-// A server given twice is asked once in a round.
+// A server that is listed twice is contacted only once in each round of attempts.
 func TestNewAPI_ServerGivenTwice_IsOneServer(t *testing.T) {
 	c, err := NewAPI(Config{Servers: []string{"n1:1", "http://n1:1/", "n2:2"}})
 	if err != nil {
@@ -73,19 +71,19 @@ func TestConfig_KeyMayBeTheContentsOfAFile(t *testing.T) {
 	}
 	defer api.Close()
 	if key := *api.key.Load(); key != "nightly.SECRET" {
-		t.Errorf("the key that is sent is %q", key)
+		t.Errorf("the key that is sent is %q, want it without the byte order mark and the newline", key)
 	}
 	if _, err := NewAPI(Config{Servers: []string{"n1:1"}, Key: "\xff\xfen\x00"}); !errors.Is(err, utf8text.ErrUTF16) {
-		t.Errorf("UTF-16: got %v", err)
+		t.Errorf("NewAPI with a key in UTF-16 returned %v, want ErrUTF16", err)
 	}
 }
 
 func TestConfig_ServerMayComeFromAFile(t *testing.T) {
 	const server = "\ufeffhttps://n1:1\r\n"
 	if base, err := parseServer(server, "http"); err != nil || base != "https://n1:1" {
-		t.Errorf("got %q, %v", base, err)
+		t.Errorf("parseServer = %q, %v; want https://n1:1", base, err)
 	}
 	if scheme := (Config{Servers: []string{server}}).scheme(); scheme != "https" {
-		t.Errorf("the other nodes are reached by %s", scheme)
+		t.Errorf("the scheme for other nodes is %s, want https", scheme)
 	}
 }

@@ -20,7 +20,7 @@ import (
 type silence struct {
 	kind         string
 	ttl, length  time.Duration
-	responseTime time.Duration // of a renewal after the silence
+	responseTime time.Duration // how long a renewal takes after the silence
 }
 
 // leastLeft returns the least time that was left until the deadline of a lease during the silence.
@@ -29,7 +29,7 @@ func (s silence) leastLeft(t *testing.T) (least time.Duration) {
 		g := newGrants()
 		var from atomic.Pointer[time.Time]
 		var held atomic.Pointer[Lease]
-		var left atomic.Pointer[time.Duration] // when the first renewal was confirmed
+		var left atomic.Pointer[time.Duration] // time until the deadline when the first renewal was confirmed
 		node := func(oldLeader bool) endpoint {
 			return func(r *http.Request) (*http.Response, error) {
 				renews := r.URL.Path == "/v1/renew"
@@ -54,7 +54,7 @@ func (s silence) leastLeft(t *testing.T) (least time.Duration) {
 				return g.RoundTrip(r)
 			}
 		}
-		c := holding(t, map[string]endpoint{"a:1": node(true), "b:2": node(false), "c:3": node(false)}, "a:1", "b:2", "c:3")
+		c := clientOf(t, map[string]endpoint{"a:1": node(true), "b:2": node(false), "c:3": node(false)}, "a:1", "b:2", "c:3")
 		defer c.Close()
 		l := mustAcquire(t, c, "x", AcquireOptions{TTL: s.ttl})
 		held.Store(l)
@@ -75,7 +75,8 @@ func mustAcquire(t *testing.T, c *Client, name string, o AcquireOptions) *Lease 
 	return l
 }
 
-// The table "Choose a TTL" is true, with the corrections for slower responses in deadline.go.
+// A lease survives the outages that the table "Choose a TTL" in the manual lists. If responses are
+// slower, the test shortens each outage by a fraction of the TTL.
 func TestClient_Renew_SurvivesTheDocumentedSilences(t *testing.T) {
 	page, err := os.ReadFile("../docs/use/go-client.md")
 	if err != nil {
@@ -102,7 +103,7 @@ func TestClient_Renew_SurvivesTheDocumentedSilences(t *testing.T) {
 					s := silence{kind, ttl, length - less, response}
 					for range runs {
 						if left := s.leastLeft(t); left <= needed {
-							t.Errorf("TTL %v, %s for %v, responses in %v: %v were left, want more than %v", ttl, kind, s.length, response, left, needed)
+							t.Errorf("TTL %v, %s for %v, responses in %v: the lease had %v left, want more than %v", ttl, kind, s.length, response, left, needed)
 							break
 						}
 					}
@@ -112,12 +113,13 @@ func TestClient_Renew_SurvivesTheDocumentedSilences(t *testing.T) {
 	}
 }
 
-// Leases with different deadlines share their last calls.
+// Shortly before its deadline, a lease makes "last calls": final attempts to renew. Leases with
+// slightly different deadlines share these requests.
 func TestClient_Renew_LastCallsShareRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
 		var requests atomic.Int64
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			if !strings.Contains(r.URL.Path, "renew") {
 				return g.RoundTrip(r)
 			}
@@ -132,12 +134,13 @@ func TestClient_Renew_LastCallsShareRequests(t *testing.T) {
 		}
 		time.Sleep(DefaultTTL)
 		if n := requests.Load(); n > leases/5 {
-			t.Errorf("%d requests for %d leases", n, leases)
+			t.Errorf("the client sent %d renewal requests for %d leases, want at most %d", n, leases, leases/5)
 		}
 	})
 }
 
-// A follower refuses every request at once, while the leader needs a moment to commit a renewal.
+// During the final attempts to renew, a follower refuses every request immediately, while the leader
+// needs a moment to commit a renewal. The refusal must not cancel the attempt at the leader.
 func TestClient_LastCalls_OutlastTheRefusalOfAFollower(t *testing.T) {
 	for _, refusal := range []wire.Problem{{Status: 401, Code: "unauthenticated"}, {Status: 429, Code: "too_many_connections"}} {
 		t.Run(refusal.Code, func(t *testing.T) {
@@ -145,7 +148,7 @@ func TestClient_LastCalls_OutlastTheRefusalOfAFollower(t *testing.T) {
 				var silent, refuses atomic.Bool
 				leader := replaced(&silent, slowBy(5*time.Millisecond, leaderOf("c1", 1)), hang)
 				follower := replaced(&refuses, followerOf("http://a:1"), func(*http.Request) (*http.Response, error) { return reply(refusal) })
-				c := holding(t, map[string]endpoint{"a:1": leader, "b:2": follower, "other:9": refuse}, "a:1", "b:2")
+				c := clientOf(t, map[string]endpoint{"a:1": leader, "b:2": follower, "other:9": refuse}, "a:1", "b:2")
 				defer c.Close()
 				l := mustAcquire(t, c, "x", AcquireOptions{})
 				silent.Store(true)
@@ -155,14 +158,15 @@ func TestClient_LastCalls_OutlastTheRefusalOfAFollower(t *testing.T) {
 				silent.Store(false)
 				time.Sleep(DefaultTTL * 3 / 10)
 				if err := l.Err(); err != nil {
-					t.Error(err)
+					t.Errorf("the lease ended with %v, want it to be held", err)
 				}
 			})
 		})
 	}
 }
 
-// The old leader hangs. The new one refuses a batch because the key no longer covers one of its leases.
+// The old leader hangs. The new leader refuses a batch because the key no longer covers one of its
+// leases. The client must still renew the other lease before its deadline.
 func TestClient_LastCalls_SplitARefusedBatchDespiteASilentServer(t *testing.T) {
 	for _, ttl := range []time.Duration{2 * time.Second, 5 * time.Second, 10 * time.Second} {
 		t.Run(ttl.String(), func(t *testing.T) {
@@ -179,7 +183,7 @@ func TestClient_LastCalls_SplitARefusedBatchDespiteASilentServer(t *testing.T) {
 					}
 					return leader(r)
 				}
-				c := holding(t, map[string]endpoint{
+				c := clientOf(t, map[string]endpoint{
 					"a:1":     replaced(&silent, leader, hang),
 					"other:9": refuse,
 					"b:2":     replaced(&elected, followerOf("http://a:1"), successor),
@@ -192,7 +196,7 @@ func TestClient_LastCalls_SplitARefusedBatchDespiteASilentServer(t *testing.T) {
 				elected.Store(true)
 				time.Sleep(ttl * 25 / 100)
 				if err := l.Err(); err != nil {
-					t.Error(err)
+					t.Errorf("the permitted lease ended with %v, want it to be held", err)
 				}
 			})
 		})

@@ -102,13 +102,13 @@ func TestAPI_NameWithSeveralAddresses_UsesEach(t *testing.T) {
 				nodes := map[string]endpoint{"10.0.0.1": first, "10.0.0.2": leader, "10.0.0.3": leader}
 				api := machines{t, nodes, always(0, "10.0.0.1", "10.0.0.2", "10.0.0.3")}.client(Config{Servers: []string{"all.test:1"}})
 				if got, err := call(api); got != "c1" || err != nil {
-					t.Errorf("served by %q, %v", got, err)
+					t.Errorf("the call was served by %q (error %v), want c1", got, err)
 				}
 				if _, err := api.Status(t.Context(), "all.test:1"); err != nil {
-					t.Errorf("status: %v", err)
+					t.Errorf("Status failed: %v", err)
 				}
 				if got := api.Leader(); got != "" && got != "http://all.test:1" {
-					t.Errorf("the leader is %q", got)
+					t.Errorf("the leader is %q, want the host name instead of an IP address", got)
 				}
 			})
 		})
@@ -120,7 +120,7 @@ func TestAPI_NameWithSeveralAddresses_ReportsEach(t *testing.T) {
 		api := machines{t, nil, always(0, "10.0.0.1", "10.0.0.2")}.client(Config{Servers: []string{"all.test:1"}})
 		_, err := api.Lease(t.Context(), "x", "")
 		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "all.test:1 (10.0.0.1): no response in time; all.test:1 (10.0.0.2): ") {
-			t.Errorf("got %v", err)
+			t.Errorf("Lease returned %v, want ErrUnavailable with a reason for each address", err)
 		}
 	})
 }
@@ -140,11 +140,11 @@ func TestAPI_NameWithSeveralAddresses_FollowsAChange(t *testing.T) {
 		for _, now := range []bool{false, true} {
 			moved.Store(now)
 			if _, err := api.Lease(t.Context(), "x", ""); err != nil {
-				t.Errorf("moved %v: %v", now, err)
+				t.Errorf("Lease failed (addresses changed: %v): %v", now, err)
 			}
 		}
 		if known := api.servers.all(); len(known) != 2 {
-			t.Errorf("the client knows %v", known)
+			t.Errorf("the client knows %v, want only the two current addresses", known)
 		}
 	})
 }
@@ -161,7 +161,7 @@ func TestAPI_DualStackName_SurvivesABrokenFamily(t *testing.T) {
 func TestAPI_NameWithSeveralAddresses_KeepsTheNameForTLS(t *testing.T) {
 	server := httptest.NewTLSServer(handlerOf(func(r *http.Request) (*http.Response, error) {
 		if r.TLS.ServerName != "example.com" || r.Host != "example.com:443" || r.Header.Get("Authorization") != "" {
-			t.Errorf("server name %q, host %q, header %v", r.TLS.ServerName, r.Host, r.Header)
+			t.Errorf("the request has server name %q, host %q and header %v; want example.com and no Authorization", r.TLS.ServerName, r.Host, r.Header)
 		}
 		return leaderOf("c1", 1)(r)
 	}))
@@ -206,7 +206,7 @@ func TestAPI_SlowLookup_DelaysOnlyTheFirstConnection(t *testing.T) {
 					t.Errorf("with a second lookup after a redirect: %v", err)
 				}
 				if _, err := m.client(config).Status(t.Context(), "n2.test:1"); err != nil {
-					t.Errorf("status: %v", err)
+					t.Errorf("Status failed: %v", err)
 				}
 			})
 		})
@@ -224,7 +224,8 @@ func TestAPI_FailedLookup_IsNamed(t *testing.T) {
 	}
 }
 
-// The names are resolved only during the vote, which has asked them by name.
+// The client chooses its cluster by a vote among the configured servers. Two host names are resolved
+// only after that vote has begun, and their responses must still count.
 func TestAPI_NamesResolvedDuringTheVote_KeepTheirVotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours := leaderOf("c1", 1)

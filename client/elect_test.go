@@ -20,7 +20,7 @@ func TestClient_Elect_KeepsTheErrorOfItsFunction(t *testing.T) {
 			err := c.Elect(ctx, "x", ElectOptions{}, func(context.Context, *Lease) error { stop(stopped); return returned })
 			own := errors.Is(returned, failed)
 			if !errors.Is(err, stopped) || errors.Is(err, failed) != own || !own && err != stopped {
-				t.Errorf("lead returned %v, and Elect %v", returned, err)
+				t.Errorf("the function returned %v, and Elect returned %v; want the context's cause, joined only with a real failure", returned, err)
 			}
 		})
 	}
@@ -38,12 +38,13 @@ func TestClient_Elect_ReportsTheErrorOfItsFunctionAfterALoss(t *testing.T) {
 			return failed
 		})
 		if !errors.Is(reported, ErrLost) || !errors.Is(reported, failed) {
-			t.Errorf("OnError received %v", reported)
+			t.Errorf("OnError received %v, want both ErrLost and the function's error", reported)
 		}
 	})
 }
 
-// After a pause, the deadline has passed before any timer has fired.
+// After a pause of the process, the deadline may have passed before any timer has fired. The leader's
+// context must report the loss anyway.
 func TestClient_Elect_ContextReadsTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _, _ := outage(t, nil)
@@ -52,7 +53,7 @@ func TestClient_Elect_ContextReadsTheClock(t *testing.T) {
 			defer stop()
 			backdate(l, 2*DefaultTTL)
 			if ctx.Err() == nil || !errors.Is(context.Cause(ctx), ErrLost) {
-				t.Errorf("the first check returned %v, with the cause %v", ctx.Err(), context.Cause(ctx))
+				t.Errorf("the context has the error %v and the cause %v, want ErrLost", ctx.Err(), context.Cause(ctx))
 			}
 			return nil
 		})
@@ -67,8 +68,9 @@ func backdate(l *Lease, by time.Duration) {
 	l.validity.confirmed = l.validity.confirmed.Add(-by)
 }
 
-// So does a campaign, whose OnError is told. A wait that a server serves is no trouble.
-func TestClient_Elect_TellsThatNobodyAnswers(t *testing.T) {
+// Elect reports to OnError repeatedly while no server is reachable. It reports nothing while its
+// request waits in the queue of a healthy server.
+func TestClient_Elect_ReportsUnreachableServers(t *testing.T) {
 	for _, held := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			waits := func(r *http.Request) (*http.Response, error) {
@@ -80,14 +82,14 @@ func TestClient_Elect_TellsThatNobodyAnswers(t *testing.T) {
 			if !held {
 				waits = refuse
 			}
-			c := holding(t, map[string]endpoint{"a:1": waits}, "a:1")
+			c := clientOf(t, map[string]endpoint{"a:1": waits}, "a:1")
 			defer c.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			told := 0
-			err := c.Elect(ctx, "x", ElectOptions{OnError: func(error) { told++ }}, func(context.Context, *Lease) error { return nil })
-			if !errors.Is(err, context.DeadlineExceeded) || (told > 5) == held || held && told > 0 {
-				t.Errorf("held: %v: %v, told %d times", held, err, told)
+			reports := 0
+			err := c.Elect(ctx, "x", ElectOptions{OnError: func(error) { reports++ }}, func(context.Context, *Lease) error { return nil })
+			if !errors.Is(err, context.DeadlineExceeded) || (reports > 5) == held || held && reports > 0 {
+				t.Errorf("queued: %v: Elect returned %v after %d reports; want DeadlineExceeded, and reports only if not queued", held, err, reports)
 			}
 		})
 	}

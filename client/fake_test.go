@@ -16,11 +16,11 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// fake is a server that records what it was sent and answers as a test says.
+// fake is an HTTP server that records its requests and passes them to a handler of the test.
 type fake struct {
 	*httptest.Server
 
-	tellsStatus bool // the test's handler answers for it
+	handlesStatus bool // status requests also go to the test's handler
 
 	mu       sync.Mutex // guards requests
 	requests []sent
@@ -28,14 +28,14 @@ type fake struct {
 
 type sent struct{ method, uri, body string }
 
-// serve starts a fake. The handler also gets the number of the request, from 1.
+// serve starts a fake. The handler also receives the number of the request, counted from 1.
 func serve(t *testing.T, handle func(n int, w http.ResponseWriter, r *http.Request)) *fake {
 	t.Helper()
 	f := &fake{}
 	f.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		if r.URL.Path == "/v1/status" && !f.tellsStatus {
-			answerJSON(w, http.StatusOK, wire.Status{}) // to a probe: it lives, and knows no leader
+		if r.URL.Path == "/v1/status" && !f.handlesStatus {
+			respondJSON(w, http.StatusOK, wire.Status{}) // a probe finds a live node that knows no leader
 			return
 		}
 		f.mu.Lock()
@@ -54,8 +54,8 @@ func (f *fake) got() []sent {
 	return append([]sent(nil), f.requests...)
 }
 
-// dead returns the address of a server that is not there.
-func dead(t *testing.T) string {
+// unusedAddress returns a loopback address on which nothing listens.
+func unusedAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -65,7 +65,7 @@ func dead(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func answerJSON(w http.ResponseWriter, status int, body any) {
+func respondJSON(w http.ResponseWriter, status int, body any) {
 	kind := "application/json"
 	if status >= 300 {
 		kind = "application/problem+json"
@@ -75,24 +75,24 @@ func answerJSON(w http.ResponseWriter, status int, body any) {
 	json.NewEncoder(w).Encode(body)
 }
 
-func answerProblem(w http.ResponseWriter, status int, code string) {
-	answerJSON(w, status, wire.Problem{Status: status, Code: code, Detail: "because of the test"})
+func respondProblem(w http.ResponseWriter, status int, code string) {
+	respondJSON(w, status, wire.Problem{Status: status, Code: code, Detail: "because of the test"})
 }
 
-func answerGrant(w http.ResponseWriter) {
-	answerJSON(w, http.StatusOK, wire.Grant{Name: "jobs/a", Holder: "h", Token: 7})
+func respondGrant(w http.ResponseWriter) {
+	respondJSON(w, http.StatusOK, wire.Grant{Name: "jobs/a", Holder: "h", Token: 7})
 }
 
-// sendTo answers as a follower does.
-func sendTo(leader *fake) func(int, http.ResponseWriter, *http.Request) {
+// redirectTo returns a handler that redirects every request to the leader, as a follower does.
+func redirectTo(leader *fake) func(int, http.ResponseWriter, *http.Request) {
 	return func(_ int, w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", leader.URL+r.RequestURI+"?via=n2")
-		answerProblem(w, http.StatusTemporaryRedirect, "not_leader")
+		respondProblem(w, http.StatusTemporaryRedirect, "not_leader")
 	}
 }
 
-// breakOff closes the connection of a request that has arrived.
-func breakOff(w http.ResponseWriter) {
+// closeConnection closes the connection of a request without sending a response.
+func closeConnection(w http.ResponseWriter) {
 	conn, _, err := w.(http.Hijacker).Hijack()
 	if err == nil {
 		conn.Close()
@@ -116,8 +116,8 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// network is an HTTP transport without sockets, by host, for tests in which time
-// is that of a testing/synctest bubble.
+// network is an HTTP transport that maps each host to a function. It uses no sockets, so it works
+// inside a synctest bubble.
 type network map[string]func(*http.Request) (*http.Response, error)
 
 func (n network) RoundTrip(r *http.Request) (*http.Response, error) { return n[r.URL.Host](r) }
@@ -137,7 +137,7 @@ func refuse(*http.Request) (*http.Response, error) {
 	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 }
 
-// hang takes the request and never answers, as a paused process does.
+// hang accepts the request and never responds, like a paused process.
 func hang(r *http.Request) (*http.Response, error) {
 	<-r.Context().Done()
 	return nil, r.Context().Err()

@@ -32,7 +32,7 @@ func (c *trio) RoundTrip(r *http.Request) (*http.Response, error) {
 	if c.onlyAliases && name[0] == 'n' || c.frozen[i].Load() || c.cut.Load() {
 		return hang(r)
 	}
-	resp, err := of("c1", func(r *http.Request) (*http.Response, error) { return c.serve(i, r) })(r)
+	resp, err := inCluster("c1", func(r *http.Request) (*http.Response, error) { return c.serve(i, r) })(r)
 	if err == nil {
 		resp.Header.Set("X-Leasehold-Node", fmt.Sprint("n", i))
 	}
@@ -76,7 +76,8 @@ func (c *trio) client(t *testing.T, prefix string) *Client {
 	return client
 }
 
-// The manual promises that a lease survives an outage of almost 0.6 × TTL, however the probes fare.
+// The manual promises that a lease survives an outage of almost 0.6 × TTL. That must hold even if the
+// client's probes for the new leader fail.
 func TestClient_LeaderFreezes_LeaseSurvivesWithoutProbes(t *testing.T) {
 	const ttl = 2 * time.Second
 	for _, obstacle := range []string{"lost probes", "refused probes", "unreachable addresses"} {
@@ -93,7 +94,7 @@ func TestClient_LeaderFreezes_LeaseSurvivesWithoutProbes(t *testing.T) {
 				c.cut.Store(false)
 				time.Sleep(ttl)
 				if err := l.Err(); err != nil {
-					t.Errorf("%s, seed %d: %v", obstacle, seed, err)
+					t.Errorf("%s, seed %d: the lease ended with %v", obstacle, seed, err)
 				}
 			})
 		}
@@ -126,8 +127,9 @@ func TestAPI_RequestThatIsNotIdempotent_AvoidsAFrozenLeader(t *testing.T) {
 	})
 }
 
-// Round trips are too slow for a vote, so the pin stays provisional. The members' responses must still
-// keep the client from moving to a node that was restored from a backup.
+// Round trips take longer than the vote that chooses the client's cluster, so the choice stays
+// provisional. The members' responses must still keep the client from moving to a node that was
+// restored from a backup.
 func TestAPI_SlowLinks_NoMoveWhileAMemberResponds(t *testing.T) {
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {
@@ -160,7 +162,7 @@ func TestAPI_SlowLinks_NoMoveWhileAMemberResponds(t *testing.T) {
 
 func TestAPI_Watch_IgnoresTheRefusalOfAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		foreign := of("c2", respond(http.StatusServiceUnavailable, `{"code":"no_leader"}`))
+		foreign := inCluster("c2", respond(http.StatusServiceUnavailable, `{"code":"no_leader"}`))
 		nodes := network{"x:1": foreign, "a:1": leaderOf("c1", 1), "b:2": followerOf("http://a:1")}
 		api := nodes.client(t, Config{Servers: []string{"x:1", "a:1", "b:2"}})
 		defer api.Close()
@@ -173,12 +175,13 @@ func TestAPI_Watch_IgnoresTheRefusalOfAnotherCluster(t *testing.T) {
 	})
 }
 
-// The foreign leader runs an older version, so it would ignore the list of servers.
+// The first server redirects to the leader of another cluster. That leader runs an older version, which
+// would not check the client's list of servers, so the client must not follow the redirect.
 func TestClient_FirstServerIsAForeignFollower_ItsLeaderGetsNoRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		foreign := grantsOf("c2")
-		c := holding(t, map[string]endpoint{
-			"x:1": of("c2", follows("y:1")), "y:1": of("c2", foreign.RoundTrip),
+		c := clientOf(t, map[string]endpoint{
+			"x:1": inCluster("c2", follows("y:1")), "y:1": inCluster("c2", foreign.RoundTrip),
 			"a:1": leaderOf("c1", 1), "b:2": followerOf("http://a:1"),
 		}, "x:1", "a:1", "b:2")
 		defer c.Close()

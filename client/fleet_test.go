@@ -88,7 +88,8 @@ func counted(t *testing.T, config Config, nodes ...endpoint) (*Client, *costs) {
 	return c, spent
 }
 
-// confirming is a leader that confirms the list threeServers.
+// confirming returns a leader that confirms that the servers in threeServers belong to its cluster. The
+// client then needs no vote to choose its cluster.
 func confirming(leader endpoint) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
 		resp, err := leader(r)
@@ -103,7 +104,7 @@ func confirming(leader endpoint) endpoint {
 func notConfirming(cluster string, leader endpoint) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
 		if r.Header.Get(serversHeader) != "" {
-			return of(cluster, respond(http.StatusMisdirectedRequest, `{"code":"other_cluster"}`))(r)
+			return inCluster(cluster, respond(http.StatusMisdirectedRequest, `{"code":"other_cluster"}`))(r)
 		}
 		return leader(r)
 	}
@@ -122,7 +123,7 @@ func TestClient_Start_CostsFewRequests(t *testing.T) {
 		"a follower is first":   {[]endpoint{following(2), following(2), confirming(leaderOf("c1", 1))}, []int{1, 0, 1}, 0},
 		"the leader is older":   {[]endpoint{leaderOf("c1", 1), following(0), following(0)}, []int{1, 0, 0}, 1},
 		"the list is not known": {[]endpoint{notConfirming("c1", leaderOf("c1", 1)), following(0), following(0)}, []int{2, 0, 0}, 1},
-		"the first is foreign":  {[]endpoint{notConfirming("c2", of("c2", foreign.RoundTrip)), leaderOf("c1", 1), following(1)}, []int{2, 1, 0}, 1},
+		"the first is foreign":  {[]endpoint{notConfirming("c2", inCluster("c2", foreign.RoundTrip)), leaderOf("c1", 1), following(1)}, []int{2, 1, 0}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -179,7 +180,7 @@ func TestClient_LeaderFreezes_AcquireSucceedsSoonAfterTheElection(t *testing.T) 
 						begun := time.Now()
 						mustAcquire(t, c, "x", AcquireOptions{Wait: wait})
 						if took := time.Since(begun); took < electionTime || took > electionTime*5/4 {
-							t.Errorf("the acquire took %v, and the election %v", took, electionTime)
+							t.Errorf("the acquire took %v, want at most a quarter more than the election's %v", took, electionTime)
 						}
 						got := spent.take()
 						if got[fmt.Sprint("/v1/acquire ", leader+1)] != 1 || total(got, "/v1/status") > 4 || total(got, "dial") > 4 {
@@ -219,7 +220,7 @@ func TestClient_SlowLeader_HolderKeepsItsConnections(t *testing.T) {
 		got := spent.take()
 		renewals := got["/v1/renew 1"]
 		if l.Err() != nil || renewals > 23 || total(got, "/v1/renew") != renewals || total(got, "/v1/status") > 3*renewals || total(got, "dial") > 0 {
-			t.Errorf("%v; the client caused %v, want no repeated renewal, at most 3 probes for each, and no dial", l.Err(), got)
+			t.Errorf("the lease has the error %v, and the client caused %v; want no repeated renewal, at most 3 probes for each, and no dial", l.Err(), got)
 		}
 	})
 }
@@ -266,7 +267,8 @@ func TestClient_WaitersAtAHealthyLeader_ShareChecksAndSendNoProbe(t *testing.T) 
 	})
 }
 
-// A node of an older version does not refuse the list of servers, and queues the request.
+// The first server belongs to another cluster and runs an older version. It does not check the client's
+// list of servers, and queues the request.
 func TestClient_Waiter_LeavesTheQueueOfAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := counted(t, Config{}, queueing(leaderOf("c2", 1)), leaderOf("c1", 1), following(1))
@@ -277,7 +279,7 @@ func TestClient_Waiter_LeavesTheQueueOfAnotherCluster(t *testing.T) {
 	})
 }
 
-var overloaded = confirming(of("c1", func(r *http.Request) (*http.Response, error) {
+var overloaded = confirming(inCluster("c1", func(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/v1/status" {
 		return reply(wire.Status{Role: "leader"})
 	}
@@ -388,7 +390,7 @@ func TestAPI_Watch_FirstServerPaused_OpensAtAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := network{"a:1": hang, "b:2": followerOf("http://c:3"), "c:3": leaderOf("c1", 1)}.client(t, Config{Servers: []string{"a:1", "b:2", "c:3"}})
 		if got, err := everyKindOfCall["Watch"](within(t, time.Second), api); got != "c1" || err != nil {
-			t.Errorf("served by %q within 1 s, %v", got, err)
+			t.Errorf("the watch was served by %q (error %v), want c1 within 1 s", got, err)
 		}
 	})
 }

@@ -66,7 +66,7 @@ func TestGateway_PassesRequestsForOneMember(t *testing.T) {
 
 func TestGateway_MembersAreNotDiscovered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := holding(t, behindGateways(t, asGateway(newGrants().RoundTrip), nil), "a:1")
+		c := clientOf(t, behindGateways(t, asGateway(newGrants().RoundTrip), nil), "a:1")
 		time.Sleep(2 * discoveryDelay)
 		if _, err := c.API().Acquire(t.Context(), acquireA); err != nil {
 			t.Fatal(err)

@@ -15,32 +15,32 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// grants is a cluster without nodes, for tests of what a client does when they
-// misbehave: it grants, renews and lets run out by the clock of the bubble.
+// grants is a fake leader that grants, renews and expires leases by the clock of the synctest bubble.
+// Tests put endpoints that misbehave in front of it.
 type grants struct {
-	old bool // it does not know renew-many and batch
+	old bool // act as an older version without renew-many and batch
 
-	cluster string // its id, c1 if empty
+	cluster string // the cluster ID; c1 if empty
 
 	mu       sync.Mutex // guards what follows
 	held     map[string]*granted
 	token    uint64
-	renewals int // granted renewals, however they came
+	renewals int // number of successful renewals, whether single or batched
 	calls    map[string]int
 	batches  []int
-	shared   []int // how many calls each request with several had
+	shared   []int // number of calls in each request to /v1/batch
 }
 
 type granted struct {
 	wire.Grant
-	until time.Time // the server may grant it to another from then on
+	until time.Time // when the grant expires
 }
 
 func newGrants() *grants {
 	return &grants{held: make(map[string]*granted), calls: make(map[string]int)}
 }
 
-// live returns the grant of a lease if it has not run out.
+// live returns the grant of a lease, or nil if there is no grant or it has expired.
 func (g *grants) live(name string) *granted {
 	if l := g.held[name]; l != nil && time.Now().Before(l.until) {
 		return l
@@ -48,7 +48,7 @@ func (g *grants) live(name string) *granted {
 	return nil
 }
 
-// until is when the server may grant the lease to another.
+// until returns when the grant of a lease expires, or the zero time if there is no grant.
 func (g *grants) until(name string) time.Time {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -84,7 +84,7 @@ func (g *grants) renew(name, holder string, token uint64) (*granted, wire.Proble
 	return l, wire.Problem{}
 }
 
-// RoundTrip answers as the leader does.
+// RoundTrip responds as the leader does.
 func (g *grants) RoundTrip(r *http.Request) (*http.Response, error) {
 	var body []byte
 	if r.Body != nil {
@@ -197,34 +197,35 @@ func reply(body any) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Body: io.NopCloser(bytes.NewReader(data))}, nil
 }
 
-// Endpoints that misbehave, in front of a cluster.
+// endpoint is one server of a network. The functions below return endpoints that misbehave.
 type endpoint = func(*http.Request) (*http.Response, error)
 
-// hangs takes requests and never answers.
+// hangs accepts requests and never responds.
 func hangs(*grants) endpoint { return hang }
 
-// resets breaks the connection when the request has arrived, and drops it.
+// resets breaks the connection without executing the request.
 func resets(*grants) endpoint {
 	return func(*http.Request) (*http.Response, error) { return nil, errors.New("connection reset by peer") }
 }
 
-// deaf passes requests on and drops the answers.
-func deaf(g *grants) endpoint {
+// dropsResponses executes requests and never responds.
+func dropsResponses(g *grants) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
 		_, _ = g.RoundTrip(r)
 		return hang(r)
 	}
 }
 
-// fails answers every request with an error of its own.
+// fails responds to every request with 502, like a proxy whose backend is down.
 func fails(*grants) endpoint {
 	return func(*http.Request) (*http.Response, error) {
 		return &http.Response{StatusCode: 502, Body: io.NopCloser(strings.NewReader("bad gateway"))}, nil
 	}
 }
 
-// holding makes a client of some endpoints of a cluster.
-func holding(t *testing.T, endpoints map[string]endpoint, servers ...string) *Client {
+// clientOf returns a client with the holder "h" that reaches the endpoints and is configured with the
+// given servers.
+func clientOf(t *testing.T, endpoints map[string]endpoint, servers ...string) *Client {
 	t.Helper()
 	c, err := New(Config{Servers: servers, Holder: "h", HTTPClient: &http.Client{Transport: network(endpoints)}})
 	if err != nil {

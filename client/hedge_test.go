@@ -14,8 +14,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// follows answers a probe as a follower does, and everything else with a redirect
-// to the leader.
+// follows returns a follower that names the leader in its status, and redirects all other requests to
+// the leader.
 func follows(leader string) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
 		if r.URL.Path == "/v1/status" {
@@ -27,9 +27,10 @@ func follows(leader string) endpoint {
 	}
 }
 
-// A paused first server costs a call a moment and not a try. A write to a register,
-// which must not be sent twice, is not sent there at all.
-func TestAPI_FirstServerPaused_CostsAMoment(t *testing.T) {
+// If the first server is paused, a call moves to the leader after a short delay instead of waiting for
+// the attempt to time out. A write to a register must not be sent twice, so it is never sent to the
+// paused server.
+func TestAPI_FirstServerPaused_DelaysACallOnlyBriefly(t *testing.T) {
 	calls := map[string]func(context.Context, *API) error{
 		"acquire": func(ctx context.Context, api *API) error {
 			a := acquireA
@@ -68,24 +69,24 @@ func TestAPI_FirstServerPaused_CostsAMoment(t *testing.T) {
 					t.Fatal(err)
 				}
 				if took := time.Since(begun); took > hedgeAfter+minProbePause+voteGrace {
-					t.Errorf("it took %v", took)
+					t.Errorf("the first call took %v, want at most %v", took, hedgeAfter+minProbePause+voteGrace)
 				}
 				if wrote := name == "write" && paused.Load() > 0; wrote || name != "write" && paused.Load() != 1 {
-					t.Errorf("the paused server got %d requests", paused.Load())
+					t.Errorf("the paused server got %d requests, want 0 for a write and 1 for any other call", paused.Load())
 				}
 				begun = time.Now()
 				if err := call(t.Context(), api); err != nil {
 					t.Fatal(err)
 				}
 				if took := time.Since(begun); name != "stale read" && took > 0 {
-					t.Errorf("the second one took %v", took)
+					t.Errorf("the second call took %v, want it to go directly to the leader", took)
 				}
 			})
 		})
 	}
 }
 
-// A leader that is paused is left for the next one as soon as there is one.
+// A call that waits at a paused leader moves to the next leader soon after the election.
 func TestAPI_LeaderPaused_WaitsForTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
@@ -112,33 +113,34 @@ func TestAPI_LeaderPaused_WaitsForTheNext(t *testing.T) {
 			t.Fatal(err)
 		}
 		if took := time.Since(begun); took < 900*time.Millisecond || took > 1100*time.Millisecond {
-			t.Errorf("it took %v", took)
+			t.Errorf("Acquire took %v, want 900ms to 1.1s", took)
 		}
 		if api.Leader() != "http://b:2" {
-			t.Errorf("leader %s", api.Leader())
+			t.Errorf("the leader is %s, want http://b:2", api.Leader())
 		}
 	})
 }
 
-// A server that is slow and lives is left in peace.
+// A leader that is slow but still responds to probes receives the request only once.
 func TestAPI_ServerBusy_IsWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, asked := newGrants(), new(atomic.Int64)
+		g, requests := newGrants(), new(atomic.Int64)
 		api := network{"a:1": func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/v1/acquire" {
-				asked.Add(1)
+				requests.Add(1)
 				time.Sleep(1900 * time.Millisecond)
 			}
 			return g.RoundTrip(r)
 		}, "b:2": follows("a:1")}.client(t, Config{Servers: []string{"a:1", "b:2"}})
-		if _, err := api.Acquire(t.Context(), acquireA); err != nil || asked.Load() != 1 {
-			t.Errorf("%v after %d requests", err, asked.Load())
+		if _, err := api.Acquire(t.Context(), acquireA); err != nil || requests.Load() != 1 {
+			t.Errorf("Acquire returned %v after %d requests, want a grant after 1", err, requests.Load())
 		}
 	})
 }
 
-// Servers that are all slow are not made slower: each has at most one probe in flight.
-func TestAPI_AllServersSlow_AreNotAskedOften(t *testing.T) {
+// The client adds little load to servers that are all slow: each server has at most one probe in
+// flight.
+func TestAPI_AllServersSlow_ReceiveFewProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, probes := newGrants(), new(atomic.Int64)
 		slow := func(r *http.Request) (*http.Response, error) {
@@ -154,12 +156,12 @@ func TestAPI_AllServersSlow_AreNotAskedOften(t *testing.T) {
 			t.Error(err)
 		}
 		if n := probes.Load(); n == 0 || n > 2*2+3 { // two probes of each other server, and the vote
-			t.Errorf("%d status requests", n)
+			t.Errorf("the client sent %d status requests, want 1 to 7", n)
 		}
 	})
 }
 
-// A write whose outcome is unknown is not hedged.
+// A write that gets no response is not also sent to a second server.
 func TestAPI_PutRegister_Silence_IsNotSentTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sent atomic.Int64
@@ -172,21 +174,22 @@ func TestAPI_PutRegister_Silence_IsNotSentTwice(t *testing.T) {
 		}
 		api := network{"a:1": slow, "b:2": slow}.client(t, Config{Servers: []string{"a:1", "b:2"}})
 		if _, err := api.PutRegister(t.Context(), "x", wire.WriteRequest{}); !errors.Is(err, ErrUnknown) || sent.Load() != 1 {
-			t.Errorf("%v after %d requests", err, sent.Load())
+			t.Errorf("PutRegister returned %v after %d requests, want ErrUnknown after 1", err, sent.Load())
 		}
 	})
 }
 
-// An acquire whose outcome is unknown names its request, whichever of its tries it was.
+// If any of the concurrent attempts of an acquire has an unknown outcome, the error contains the
+// request ID.
 func TestAPI_Acquire_HedgedAndUnknown_NamesItsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		at := func(status wire.Status, answer endpoint) endpoint {
+		at := func(status wire.Status, next endpoint) endpoint {
 			return func(r *http.Request) (*http.Response, error) {
 				if r.URL.Path == "/v1/status" {
 					return reply(status)
 				}
 				time.Sleep(hedgeAfter + 200*time.Millisecond)
-				return answer(r)
+				return next(r)
 			}
 		}
 		follower := at(wire.Status{}, func(*http.Request) (*http.Response, error) { return nil, io.ErrUnexpectedEOF })
@@ -202,20 +205,20 @@ func TestAPI_Acquire_HedgedAndUnknown_NamesItsRequest(t *testing.T) {
 		a.RequestID = ""
 		_, err := api.Acquire(t.Context(), a)
 		if e, ok := errors.AsType[*Error](err); !ok || !errors.Is(err, ErrUnknown) || e.RequestID == "" {
-			t.Errorf("got %+v", err)
+			t.Errorf("Acquire returned %+v, want ErrUnknown with a request ID", err)
 		}
 	})
 }
 
-// A client that was given one server asks those that it has learned of, too, when that one is
-// paused.
-func TestAPI_OnlyGivenServerPaused_AsksTheLearned(t *testing.T) {
+// If the only configured server is paused, the client sends the request to a member that it has
+// discovered.
+func TestAPI_OnlyGivenServerPaused_UsesDiscoveredMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := network{"a:1": hang, "b:2": newGrants().RoundTrip}.client(t, Config{Servers: []string{"a:1"}})
 		api.servers.setMembers("http://a:1", []wire.Member{{Node: wire.Node{Address: "a:1"}}, {Node: wire.Node{Address: "b:2"}}})
 		begun := time.Now()
 		if _, err := api.Acquire(t.Context(), acquireA); err != nil || time.Since(begun) > 400*time.Millisecond {
-			t.Errorf("%v after %v", err, time.Since(begun))
+			t.Errorf("Acquire returned %v after %v, want a grant within 400ms", err, time.Since(begun))
 		}
 	})
 }

@@ -14,40 +14,41 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A process that was paused notices the loss before it does anything else, also
-// when no timer has fired yet.
-func TestLease_Err_LooksAtTheClock(t *testing.T) {
+// A lease compares its deadline with the clock on every call. A process that was paused therefore
+// notices the loss even before a timer has fired.
+func TestLease_Err_ReadsTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		c := holding(t, map[string]endpoint{"a:1": g.RoundTrip}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": g.RoundTrip}, "a:1")
 		l := newLease(c, t.Context(), granted{}.Grant, time.Second, time.Now()) // nobody renews it and no timer runs
 		if l.State() != Held {
-			t.Error(l.State())
+			t.Errorf("the new lease is %v, want held", l.State())
 		}
 		time.Sleep(600 * time.Millisecond)
 		if l.State() != Uncertain || l.Err() != nil {
-			t.Error(l.State())
+			t.Errorf("after 0.6 TTL, the lease is %v; want uncertain without an error", l.State())
 		}
 		time.Sleep(400*time.Millisecond - margin(time.Second))
 		if err := l.Context().Err(); err == nil {
-			t.Error("its context has not ended")
+			t.Error("the lease's context has not ended at the deadline")
 		}
 		if _, err := l.Write(t.Context(), "r", "v"); !errors.Is(err, ErrLost) || g.count("/v1/registers/r") != 0 {
-			t.Errorf("write: %v", err)
+			t.Errorf("Write after the deadline returned %v, want ErrLost and no request", err)
 		}
 		if l.State() != Lost {
-			t.Error(l.State())
+			t.Errorf("after the deadline, the lease is %v; want lost", l.State())
 		}
 	})
 }
 
-// Nobody waits for a release longer than the grant can last.
-func TestLease_Release_NobodyAnswers(t *testing.T) {
+// If no server responds, Release gives up after releaseTimeout. It gives up sooner if the grant is
+// about to expire anyway.
+func TestLease_Release_WithoutAResponse_IsBounded(t *testing.T) {
 	for ttl, most := range map[time.Duration]time.Duration{4 * time.Second: time.Second, time.Minute: releaseTimeout} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newGrants()
 			var dead atomic.Bool
-			c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 				if dead.Load() {
 					return hang(r)
 				}
@@ -61,21 +62,21 @@ func TestLease_Release_NobodyAnswers(t *testing.T) {
 			time.Sleep(3500 * time.Millisecond)
 			begun := time.Now()
 			if err := l.Release(); !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrUnknown) {
-				t.Errorf("TTL %v: %v", ttl, err)
+				t.Errorf("TTL %v: Release returned %v, want ErrUnavailable or ErrUnknown", ttl, err)
 			}
 			if took := time.Since(begun); took != most {
-				t.Errorf("TTL %v: it took %v, want %v", ttl, took, most)
+				t.Errorf("TTL %v: Release took %v, want %v", ttl, took, most)
 			}
 		})
 	}
 }
 
-// The nil Lease that comes with an error is over, and can do nothing: it does not bring a
-// program down that looks at it first.
-func TestLease_Nil(t *testing.T) {
+// A failed Acquire returns a nil Lease, which behaves like a lost lease. A program that uses it before
+// checking the error does not crash, unless it calls Token.
+func TestLease_Nil_BehavesLikeALostLease(t *testing.T) {
 	var l *Lease
 	if l.State() != Lost || l.Name()+l.Holder()+l.ClusterID()+l.Value() != "" || l.TTL() != 0 || l.Deadline().After(time.Now()) || l.RenewalErr() != nil {
-		t.Errorf("it is %v, %q, until %v", l.State(), l.Name(), l.Deadline())
+		t.Errorf("the nil lease is %v with the name %q and the deadline %v, want lost and zero values", l.State(), l.Name(), l.Deadline())
 	}
 	ctx := t.Context()
 	_, written := l.Write(ctx, "r", "v")
@@ -84,33 +85,33 @@ func TestLease_Nil(t *testing.T) {
 		"SetValue": l.SetValue(ctx, "v"), "Refresh": l.Refresh(ctx, time.Second),
 	} {
 		if !errors.Is(err, ErrNotAcquired) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s returned %v, want ErrNotAcquired", what, err)
 		}
 	}
 	for what, over := range map[string]<-chan struct{}{"Done": l.Done(), "Changed": l.Changed()} {
 		select {
 		case <-over:
 		default:
-			t.Errorf("%s is open", what)
+			t.Errorf("the channel of %s is open, want closed", what)
 		}
 	}
 	if l.Drop(); l.Release() != nil {
-		t.Errorf("released: %v", l.Release())
+		t.Errorf("Release returned %v, want nil", l.Release())
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("it has a token")
+			t.Error("Token did not panic")
 		}
 	}()
 	_ = l.Token()
 }
 
-// Whoever asks to keep the same grant at the same time gets the same lease, not one that ends
-// the other.
-func TestClient_Keep_Twice(t *testing.T) {
+// Concurrent calls of Keep for one grant return the same Lease. Neither call ends the lease of the
+// other.
+func TestClient_Keep_ConcurrentCallsShareALease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		c := holding(t, map[string]endpoint{"a:1": takes(time.Millisecond, g)}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": takes(time.Millisecond, g)}, "a:1")
 		defer c.Close()
 		grant, err := c.API().Acquire(t.Context(), wire.AcquireRequest{Name: "x", Holder: "h", TTLMillis: 10_000})
 		if err != nil {
@@ -128,18 +129,18 @@ func TestClient_Keep_Twice(t *testing.T) {
 		}
 		all.Wait()
 		if kept[0] != kept[1] || kept[0].State() != Held {
-			t.Errorf("one is %v, the other %v", kept[0].State(), kept[1].State())
+			t.Errorf("the leases are %v and %v, want one shared lease that is held", kept[0].State(), kept[1].State())
 		}
 	})
 }
 
-// The tokens of a cluster that was created anew begin low. They are not older than those of the
-// cluster before it.
-func TestClient_Acquire_ClusterCreatedAnew(t *testing.T) {
+// Tokens start again in a recreated cluster. The client must not mistake a low token of the new cluster
+// for an outdated token.
+func TestClient_Acquire_AcceptsALowerTokenFromARecreatedCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := grantsOf("c1")
 		g.token = 5000
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) { return of(g.cluster, g.RoundTrip)(r) }}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) { return inCluster(g.cluster, g.RoundTrip)(r) }}, "a:1")
 		defer c.Close()
 		old, err := c.Acquire(t.Context(), "x", AcquireOptions{})
 		if err != nil {
@@ -148,7 +149,7 @@ func TestClient_Acquire_ClusterCreatedAnew(t *testing.T) {
 		g = grantsOf("c2")
 		l, err := c.Acquire(t.Context(), "x", AcquireOptions{})
 		if err != nil || l.State() != Held || old.State() != Lost {
-			t.Errorf("%v; the new one is %v, the old one %v", err, l.State(), old.State())
+			t.Errorf("Acquire returned %v; the new lease is %v and the old lease is %v, want held and lost", err, l.State(), old.State())
 		}
 	})
 }
@@ -158,7 +159,7 @@ func TestClient_Close_ReleasesAllLeasesWithinOneTimeout(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g := newGrants()
 			var closing atomic.Bool
-			c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 				if closing.Load() && (frozen || !sleep(r.Context(), 200*time.Millisecond)) {
 					return hang(r)
 				}
@@ -180,7 +181,7 @@ func TestClient_Close_ReleasesAllLeasesWithinOneTimeout(t *testing.T) {
 			begun := time.Now()
 			err := c.Close()
 			if took := time.Since(begun); took > releaseTimeout || (err != nil) != frozen {
-				t.Errorf("frozen %v: Close took %v, and failed: %v", frozen, took, err != nil)
+				t.Errorf("server frozen: %v: Close took %v and failed: %v; want at most releaseTimeout, and an error only if frozen", frozen, took, err != nil)
 			}
 		})
 	}
@@ -214,9 +215,9 @@ func TestLease_Calls_EndWithTheLeaseOrTheClient(t *testing.T) {
 func TestLease_Write_InFlightAtTheEnd_IsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			if r.Method == http.MethodPut {
-				return deaf(g)(r)
+				return dropsResponses(g)(r)
 			}
 			return g.RoundTrip(r)
 		}}, "a:1")
@@ -224,7 +225,7 @@ func TestLease_Write_InFlightAtTheEnd_IsUnknown(t *testing.T) {
 		l := mustAcquire(t, c, "x", AcquireOptions{})
 		time.AfterFunc(time.Second, l.Drop)
 		if _, err := l.Write(t.Context(), "r", "v"); !errors.Is(err, ErrUnknown) || !errors.Is(err, ErrReleased) {
-			t.Errorf("Write returned %v", err)
+			t.Errorf("Write returned %v, want both ErrUnknown and ErrReleased", err)
 		}
 	})
 }
@@ -237,7 +238,7 @@ func TestClient_Close_EndsTheCallsOfItsAPI(t *testing.T) {
 		begun := time.Now()
 		_, err := c.API().Acquire(t.Context(), wire.AcquireRequest{Name: "x", Holder: "h", TTLMillis: 1000, WaitMillis: 60_000})
 		if !errors.Is(err, ErrClosed) || time.Since(begun) != time.Second {
-			t.Errorf("Acquire returned %v after %v", err, time.Since(begun))
+			t.Errorf("Acquire returned %v after %v, want ErrClosed after 1s", err, time.Since(begun))
 		}
 	})
 }

@@ -63,6 +63,9 @@ var (
 	waitTimeout = wire.Problem{Status: 409, Code: "wait_timeout"}
 )
 
+// A wait that is longer than the server's limit uses a series of connections, and each overlaps with
+// the next. Whichever connection fails or gets the grant, the client repeats the same request and
+// closes all connections.
 func TestClient_Acquire_LongWait_Races(t *testing.T) {
 	const inOverlap = lease.MaxWait - overlap/2
 	noLeader := wire.Problem{Status: 503, Code: "no_leader"}
@@ -84,7 +87,7 @@ func TestClient_Acquire_LongWait_Races(t *testing.T) {
 					r := script[min(n, len(script))-1]
 					return r.body, r.after
 				}}
-				c := holding(t, map[string]endpoint{"a:1": s.serve}, "a:1")
+				c := clientOf(t, map[string]endpoint{"a:1": s.serve}, "a:1")
 				defer c.Close()
 				if _, err := c.Acquire(within(t, 2*time.Hour), "x", AcquireOptions{Wait: Forever}); err != nil {
 					t.Fatal(err)
@@ -111,12 +114,12 @@ func TestClient_Acquire_MaxRequestWait_LimitsEachRequest(t *testing.T) {
 			s := &waitServer{respond: func(_ int, a wire.AcquireRequest) (any, time.Duration) {
 				return waitTimeout, time.Duration(a.WaitMillis) * time.Millisecond
 			}}
-			c := holding(t, map[string]endpoint{"a:1": s.serve}, "a:1")
+			c := clientOf(t, map[string]endpoint{"a:1": s.serve}, "a:1")
 			defer c.Close()
 			c.api.maxRequestWait = limit
 			begun := time.Now()
 			if _, err := c.Acquire(t.Context(), "x", AcquireOptions{Wait: 9 * time.Second}); !errors.Is(err, ErrWaitTimeout) || time.Since(begun) != 9*time.Second {
-				t.Errorf("limit %v: after %v: %v", limit, time.Since(begun), err)
+				t.Errorf("limit %v: Acquire returned after %v with %v, want ErrWaitTimeout after 9s", limit, time.Since(begun), err)
 			}
 			var waits []int64
 			for _, a := range s.requests {
@@ -132,7 +135,7 @@ func TestClient_Acquire_MaxRequestWait_LimitsEachRequest(t *testing.T) {
 func TestConfig_MaxRequestWait_IsBounded(t *testing.T) {
 	for limit, valid := range map[time.Duration]bool{0: true, -1: false, time.Second: false, minRequestWait: true, lease.MaxWait: true, lease.MaxWait + 1: false} {
 		if err := (Config{Servers: []string{"n1:1"}, MaxRequestWait: limit}).Validate(); (err == nil) != valid {
-			t.Errorf("MaxRequestWait %v: got %v", limit, err)
+			t.Errorf("MaxRequestWait %v: Validate returned %v, want valid: %v", limit, err, valid)
 		}
 	}
 }
@@ -142,40 +145,41 @@ func TestClient_Acquire_LongWait_EndsOnTime(t *testing.T) {
 		s := &waitServer{respond: func(_ int, a wire.AcquireRequest) (any, time.Duration) {
 			return waitTimeout, time.Duration(a.WaitMillis) * time.Millisecond
 		}}
-		c := holding(t, map[string]endpoint{"a:1": s.serve}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": s.serve}, "a:1")
 		defer c.Close()
 		begun := time.Now()
 		if _, err := c.Acquire(t.Context(), "x", AcquireOptions{Wait: 21 * time.Minute}); !errors.Is(err, ErrWaitTimeout) || time.Since(begun) != 21*time.Minute {
-			t.Errorf("after %v: %v", time.Since(begun), err)
+			t.Errorf("Acquire returned after %v with %v, want ErrWaitTimeout after 21m", time.Since(begun), err)
 		}
 		var waits []int64
 		for _, a := range s.requests {
 			waits = append(waits, a.WaitMillis)
 		}
 		if !slices.Equal(waits, []int64{600_000, 600_000, 70_000}) {
-			t.Errorf("the requests waited for %v ms", waits)
+			t.Errorf("the requests waited for %v ms, want 600000, 600000 and 70000", waits)
 		}
 	})
 }
 
-// Around the overlap, a caller that leaves closes all connections and opens no further one.
+// A call that is cancelled while the client replaces its connection closes all connections and opens no
+// new connection.
 func TestClient_Acquire_LongWait_SendsNothingAfterReturning(t *testing.T) {
 	for _, after := range []time.Duration{lease.MaxWait - overlap, lease.MaxWait - time.Second, lease.MaxWait} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &waitServer{respond: func(int, wire.AcquireRequest) (any, time.Duration) { return nil, 0 }}
-			c := holding(t, map[string]endpoint{"a:1": s.serve}, "a:1")
+			c := clientOf(t, map[string]endpoint{"a:1": s.serve}, "a:1")
 			defer c.Close()
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(after, cancel)
 			if _, err := c.Acquire(ctx, "x", AcquireOptions{Wait: Forever}); !errors.Is(err, ErrNotAcquired) || s.open != 0 {
-				t.Errorf("cancelled after %v: %v, with %d open connections", after, err, s.open)
+				t.Errorf("cancelled after %v: got %v with %d open connections, want ErrNotAcquired and 0", after, err, s.open)
 			}
 			sent := len(s.requests)
 			time.Sleep(time.Hour)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if len(s.requests) != sent || s.lookups == 0 {
-				t.Errorf("cancelled after %v: %d later acquires and %d lookups", after, len(s.requests)-sent, s.lookups)
+				t.Errorf("cancelled after %v: the client sent %d more acquires and %d lookups, want only lookups", after, len(s.requests)-sent, s.lookups)
 			}
 		})
 	}
@@ -194,7 +198,7 @@ func TestClient_Acquire_LongWait_RejoinsIfItCannotExtend(t *testing.T) {
 			}
 			return longGrant, 0
 		}
-		c := holding(t, map[string]endpoint{"a:1": s.serve}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": s.serve}, "a:1")
 		defer c.Close()
 		mustAcquire(t, c, "x", AcquireOptions{Wait: time.Hour})
 	})
@@ -209,7 +213,7 @@ func TestClient_Acquire_LongWait_LeavesAPausedServerInTime(t *testing.T) {
 			const pausedAfter = 5 * time.Second
 			begun := time.Now()
 			paused := func() bool { return time.Since(begun) > pausedAfter }
-			c := holding(t, map[string]endpoint{
+			c := clientOf(t, map[string]endpoint{
 				"a:1": func(r *http.Request) (*http.Response, error) {
 					if r.URL.Path == "/v1/acquire" || paused() {
 						return hang(r)
@@ -227,26 +231,25 @@ func TestClient_Acquire_LongWait_LeavesAPausedServerInTime(t *testing.T) {
 			c.api.maxRequestWait = minRequestWait
 			mustAcquire(t, c, "x", AcquireOptions{Wait: time.Minute})
 			if took := time.Since(begun) - pausedAfter; took < 0 || took > healthInterval+healthTimeout {
-				t.Fatalf("the client reached the next server %v after the pause", took)
+				t.Fatalf("the client reached the next server %v after the pause, want at most %v", took, healthInterval+healthTimeout)
 			}
 		})
 	}
 }
 
-// The checks of a server's health use one connection.
 func TestAPI_HealthCheck_KeepsItsConnection(t *testing.T) {
 	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
-		answerJSON(w, http.StatusOK, wire.Live{Live: true})
+		respondJSON(w, http.StatusOK, wire.Live{Live: true})
 	})
 	var connections atomic.Int32
 	api := dial(t, f.URL)
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{ConnectStart: func(string, string) { connections.Add(1) }})
 	for range 5 {
 		if !api.ping(ctx, f.URL) {
-			t.Error("it does not answer")
+			t.Error("the health check failed")
 		}
 	}
 	if n := connections.Load(); n != 1 {
-		t.Errorf("%d connections for 5 checks", n)
+		t.Errorf("5 health checks opened %d connections, want 1", n)
 	}
 }

@@ -13,39 +13,40 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A shorter TTL may have taken effect though its answer was lost, whatever is said of later
-// tries. The lease then counts by it, or it would be believed in after the server has ended it.
-func TestLease_Refresh_MayHaveTakenEffect(t *testing.T) {
+// A request for a shorter TTL may have taken effect although its response was lost, whatever later
+// attempts report. The lease must then use the shorter TTL. Otherwise the client would still consider
+// it held after the server has expired it.
+func TestLease_Refresh_ShorterTTLAppliesAfterAFailure(t *testing.T) {
 	lost := func(*http.Request) (*http.Response, error) { return nil, io.ErrUnexpectedEOF }
-	says := func(p wire.Problem) endpoint { return func(*http.Request) (*http.Response, error) { return reply(p) } }
-	overtaken := says(wire.Problem{Status: 412, Code: codeRenewed, Index: 12})
-	slowly := func(answer endpoint) endpoint {
+	responds := func(p wire.Problem) endpoint { return func(*http.Request) (*http.Response, error) { return reply(p) } }
+	conflict := responds(wire.Problem{Status: 412, Code: codeRenewed, Index: 12})
+	slowly := func(next endpoint) endpoint {
 		return func(r *http.Request) (*http.Response, error) {
 			time.Sleep(time.Second)
-			return answer(r)
+			return next(r)
 		}
 	}
 	for name, tt := range map[string]struct {
-		tries   []endpoint // the last one repeats
-		unknown bool
-		ttl     time.Duration
+		attempts []endpoint // the last one repeats
+		unknown  bool
+		ttl      time.Duration
 	}{
-		"overtaken by itself, then no leader":  {[]endpoint{lost, overtaken, says(wire.Problem{Status: 503, Code: "no_leader"})}, true, 20 * time.Second},
-		"overtaken by itself, then time is up": {[]endpoint{lost, slowly(overtaken)}, true, 20 * time.Second},
-		"overtaken by another":                 {[]endpoint{slowly(overtaken)}, false, 20 * time.Second},
-		"lost, then the key is refused":        {[]endpoint{lost, says(wire.Problem{Status: 401, Code: "unauthenticated"})}, true, 20 * time.Second},
-		"the answer of a proxy":                {[]endpoint{respond(200, "<html>")}, false, 20 * time.Second},
+		"conflict with its own attempt, then no leader": {[]endpoint{lost, conflict, responds(wire.Problem{Status: 503, Code: "no_leader"})}, true, 20 * time.Second},
+		"conflict with its own attempt, then a timeout": {[]endpoint{lost, slowly(conflict)}, true, 20 * time.Second},
+		"conflict with another renewal":                 {[]endpoint{slowly(conflict)}, false, 20 * time.Second},
+		"lost, then the key is refused":                 {[]endpoint{lost, responds(wire.Problem{Status: 401, Code: "unauthenticated"})}, true, 20 * time.Second},
+		"the response of a proxy":                       {[]endpoint{respond(200, "<html>")}, false, 20 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, asked := newGrants(), 0
+				g, requests := newGrants(), 0
 				var changing atomic.Bool
-				c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+				c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 					if !changing.Load() || r.URL.Path != "/v1/renew" {
 						return g.RoundTrip(r)
 					}
-					asked++
-					return tt.tries[min(asked, len(tt.tries))-1](r)
+					requests++
+					return tt.attempts[min(requests, len(tt.attempts))-1](r)
 				}}, "a:1")
 				defer c.Close()
 				l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: time.Minute})
@@ -57,7 +58,7 @@ func TestLease_Refresh_MayHaveTakenEffect(t *testing.T) {
 				defer cancel()
 				err = l.Refresh(ctx, 20*time.Second)
 				if err == nil || errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknown) != tt.unknown || l.TTL() != tt.ttl {
-					t.Errorf("%v; it counts by a TTL of %v, want %v", err, l.TTL(), tt.ttl)
+					t.Errorf("Refresh returned %v and the TTL is %v; want an error (unknown outcome: %v) and %v", err, l.TTL(), tt.unknown, tt.ttl)
 				}
 				changing.Store(false)
 			})
@@ -65,13 +66,13 @@ func TestLease_Refresh_MayHaveTakenEffect(t *testing.T) {
 	}
 }
 
-// A proxy may deliver a request twice and report only the second response. So a shorter TTL
-// counts even after "nothing happened", until a later change is confirmed.
+// A proxy may deliver a request twice and return only the second response. So the lease uses a shorter
+// TTL even after a refusal, until a later change is confirmed.
 func TestLease_Refresh_ShorterTTLCountsAfterRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
 		var refusing atomic.Bool
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			if refusing.Load() {
 				return reply(wire.Problem{Status: 503, Code: "no_leader"})
 			}

@@ -20,14 +20,14 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// While one endpoint works the lease is never lost, whatever the others do, and
-// it is never held without the server having it.
+// As long as one endpoint works, the lease is never lost and the server never expires it, however the
+// other endpoints fail.
 func TestClient_Renew_OneEndpointWorks(t *testing.T) {
-	for name, bad := range map[string]func(*grants) endpoint{"hangs": hangs, "drops answers": deaf, "resets": resets, "fails": fails} {
+	for name, bad := range map[string]func(*grants) endpoint{"hangs": hangs, "drops responses": dropsResponses, "resets": resets, "fails": fails} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGrants()
-				c := holding(t, map[string]endpoint{"a:1": bad(g), "b:2": bad(g), "c:3": g.RoundTrip}, "a:1", "b:2", "c:3")
+				c := clientOf(t, map[string]endpoint{"a:1": bad(g), "b:2": bad(g), "c:3": g.RoundTrip}, "a:1", "b:2", "c:3")
 				for _, ttl := range []time.Duration{time.Second, 10 * time.Second} {
 					l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: ttl})
 					if err != nil {
@@ -36,10 +36,10 @@ func TestClient_Renew_OneEndpointWorks(t *testing.T) {
 					for range 400 {
 						time.Sleep(ttl / 20)
 						if err := l.Err(); err != nil {
-							t.Fatalf("TTL %v: %v", ttl, err)
+							t.Fatalf("TTL %v: the lease ended with %v", ttl, err)
 						}
 						if time.Now().After(g.until("x")) {
-							t.Fatalf("TTL %v: the server has let it run out", ttl)
+							t.Fatalf("TTL %v: the server has expired the grant while the client holds the lease", ttl)
 						}
 					}
 					if err := l.Release(); err != nil {
@@ -51,7 +51,8 @@ func TestClient_Renew_OneEndpointWorks(t *testing.T) {
 	}
 }
 
-// The same if the one that works is always late, as on a busy machine, and is another one each time.
+// The lease survives if only one of five endpoints works, that endpoint is slow, and it changes after
+// every TTL.
 func TestClient_Renew_OneSlowEndpointWorks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ttl = 5 * time.Second
@@ -67,7 +68,7 @@ func TestClient_Renew_OneSlowEndpointWorks(t *testing.T) {
 				return g.RoundTrip(r)
 			}
 		}
-		c := holding(t, endpoints, servers...)
+		c := clientOf(t, endpoints, servers...)
 		l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: ttl})
 		if err != nil {
 			t.Fatal(err)
@@ -77,16 +78,16 @@ func TestClient_Renew_OneSlowEndpointWorks(t *testing.T) {
 			working.Store(random.Int64N(int64(len(servers))))
 			time.Sleep(ttl)
 			if err := l.Err(); err != nil {
-				t.Errorf("round %d: %v", round, err)
+				t.Errorf("round %d: the lease ended with %v", round, err)
 				break
 			}
 		}
 		_ = l.Release()
-		time.Sleep(ttl) // the last slow ones end
+		time.Sleep(ttl) // let the slow requests finish
 	})
 }
 
-// One renewal that takes half the TTL, on its way there or back, loses nothing.
+// The lease survives if the request or the response of a single renewal is delayed by half the TTL.
 func TestClient_Renew_DelayedByHalfTheTTL(t *testing.T) {
 	for _, back := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -108,26 +109,26 @@ func TestClient_Renew_DelayedByHalfTheTTL(t *testing.T) {
 				time.Sleep(ttl / 2)
 				return g.RoundTrip(r)
 			}
-			c := holding(t, map[string]endpoint{"a:1": slow}, "a:1")
+			c := clientOf(t, map[string]endpoint{"a:1": slow}, "a:1")
 			l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: ttl})
 			if err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Minute)
-			if l.Err() != nil || n.Load() < 20 { // it may be uncertain just now
-				t.Errorf("after a minute and %d renewals: %v", n.Load(), l.Err())
+			if l.Err() != nil || n.Load() < 20 { // the lease may be uncertain at this moment
+				t.Errorf("after a minute and %d renewals, the lease has the error %v; want at least 20 and no error", n.Load(), l.Err())
 			}
 			if err := l.Release(); err != nil {
 				t.Error(err)
 			}
-			time.Sleep(ttl) // the last slow one ends
+			time.Sleep(ttl) // let the last slow request finish
 		})
 	}
 }
 
-// With all endpoints dead, each in its way, the lease goes from held to uncertain to
-// lost, and that before the server could grant it again.
-func TestClient_Renew_AllEndpointsDead(t *testing.T) {
+// When all endpoints fail, each in a random way, the lease changes from held to uncertain to lost. It
+// is lost before the server could grant it again.
+func TestClient_Renew_AllEndpointsFail_LosesTheLeaseInTime(t *testing.T) {
 	bads := []func(*grants) endpoint{hangs, resets, fails, func(*grants) endpoint { return refuse }}
 	for round := range 200 {
 		synctest.Test(t, func(t *testing.T) {
@@ -146,7 +147,7 @@ func TestClient_Renew_AllEndpointsDead(t *testing.T) {
 					return g.RoundTrip(r)
 				}
 			}
-			c := holding(t, map[string]endpoint{"a:1": serve("a"), "b:2": serve("b"), "c:3": serve("c")}, "a:1", "b:2", "c:3")
+			c := clientOf(t, map[string]endpoint{"a:1": serve("a"), "b:2": serve("b"), "c:3": serve("c")}, "a:1", "b:2", "c:3")
 			defer c.Close()
 			ttl := time.Duration(100+random.IntN(10_000)) * time.Millisecond
 			l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: ttl})
@@ -170,25 +171,25 @@ func TestClient_Renew_AllEndpointsDead(t *testing.T) {
 			<-l.Done()
 			until := time.Until(g.until("x"))
 			if until <= 0 || until > ttl*3/4 {
-				t.Errorf("TTL %v: lost %v before the server could grant it again", ttl, until)
+				t.Errorf("TTL %v: the lease was lost %v before the grant expires, want more than 0 and at most 3/4 of the TTL", ttl, until)
 			}
 			var lost *LostError
 			if !errors.Is(l.Err(), ErrLost) || !errors.As(context.Cause(l.Context()), &lost) || lost.Name != "x" {
-				t.Errorf("error %v", l.Err())
+				t.Errorf("the lease has the error %v, want a LostError for x", l.Err())
 			}
 			if !seen[Held] || !seen[Uncertain] {
-				t.Errorf("it was only %v", seen)
+				t.Errorf("the lease had the states %v before the loss, want held and uncertain", seen)
 			}
 		})
 	}
 }
 
-// What the server says counts at once: a revoked lease is lost with the next
-// renewal.
-func TestClient_Renew_Revoked(t *testing.T) {
+// When the server refuses a renewal because the grant has ended, the lease is lost immediately, without
+// waiting for its deadline.
+func TestClient_Renew_Refusal_EndsTheLeaseImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		c := holding(t, map[string]endpoint{"a:1": g.RoundTrip}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": g.RoundTrip}, "a:1")
 		l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: 3 * time.Second})
 		if err != nil {
 			t.Fatal(err)
@@ -198,30 +199,30 @@ func TestClient_Renew_Revoked(t *testing.T) {
 		<-l.Done()
 		var lost *LostError
 		if !errors.As(l.Err(), &lost) || lost.How != "expired" || lost.Index != 99 || time.Since(begun) > time.Second {
-			t.Errorf("after %v: %v", time.Since(begun), l.Err())
+			t.Errorf("the lease ended after %v with %v, want the server's reason within 1s", time.Since(begun), l.Err())
 		}
 		if err := l.Release(); !errors.Is(err, ErrLost) || g.count("/v1/release") != 0 {
-			t.Errorf("release: %v", err)
+			t.Errorf("Release returned %v, want ErrLost and no request", err)
 		}
 	})
 }
 
-// Many leases go out together, spread over time, by few requests; those of a client
-// whose servers do not know that call go out one by one.
-func TestClient_Renew_Many(t *testing.T) {
+// The client renews many leases in a few batches. If the server is too old to support renew-many, the
+// client renews each lease separately.
+func TestClient_Renew_BatchesManyLeases(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newGrants()
 			g.old = old
-			c := holding(t, map[string]endpoint{"a:1": g.RoundTrip}, "a:1")
+			c := clientOf(t, map[string]endpoint{"a:1": g.RoundTrip}, "a:1")
 			const ttl = 10 * time.Second
 			n := 500
-			if old { // each is a request of its own
+			if old { // each renewal needs its own request
 				n = 50
 			}
 			var leases []*Lease
 			for i := range n {
-				// Long names, so that it is the size of the body that bounds a batch.
+				// The names are long, so that the size of the body limits a batch.
 				l, err := c.Acquire(t.Context(), fmt.Sprintf("jobs/%0200d", i), AcquireOptions{TTL: ttl})
 				if err != nil {
 					t.Fatal(err)
@@ -231,21 +232,21 @@ func TestClient_Renew_Many(t *testing.T) {
 			time.Sleep(time.Minute)
 			for _, l := range leases {
 				if l.State() != Held {
-					t.Fatalf("%s: %v", l.Name(), l.Err())
+					t.Fatalf("%s is not held; its error is %v", l.Name(), l.Err())
 				}
 			}
 			g.mu.Lock()
 			renewals, batches, singles := g.renewals, len(g.batches), g.calls["/v1/renew"]
 			g.mu.Unlock()
-			// 6 TTLs have 18 thirds; a renewal may come a fifth of a third early, and
-			// another fifth when others go.
+			// A renewal is due every TTL/3, which makes 18 in 6 TTLs. It may be sent a fifth of that
+			// interval early, and another fifth earlier to join a batch.
 			if renewals < 18*n || renewals > 32*n {
-				t.Errorf("%d renewals a lease", renewals/n)
+				t.Errorf("each lease was renewed %d times, want 18 to 32", renewals/n)
 			}
 			if !old && (renewals/batches < 20 || singles > n) || old && singles != renewals {
-				t.Errorf("old %v: %d renewals by %d batches and %d single ones", old, renewals, batches, singles)
+				t.Errorf("old server: %v: %d renewals used %d batches and %d single requests; want large batches unless the server is old", old, renewals, batches, singles)
 			}
-			t.Logf("old %v: %d renewals by %d batches and %d single ones", old, renewals, batches, singles)
+			t.Logf("old server: %v: %d renewals used %d batches and %d single requests", old, renewals, batches, singles)
 			if err := c.Close(); err != nil {
 				t.Error(err)
 			}
@@ -256,13 +257,14 @@ func TestClient_Renew_Many(t *testing.T) {
 	}
 }
 
-// A batch that is stuck delays no lease but its own, and these are renewed by the next.
-func TestClient_Renew_StuckBatch(t *testing.T) {
+// A batch that gets no response does not delay other leases, and its own leases are renewed by a later
+// batch.
+func TestClient_Renew_StuckBatch_LosesNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
 		var mu sync.Mutex
-		stuck, batches := make(map[string]bool), 0 // names in a batch that was stuck, and since then in none
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		stuck, batches := make(map[string]bool), 0 // stuck has the names whose latest batch got no response
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path != "/v1/renew-many" {
 				return g.RoundTrip(r)
 			}
@@ -307,36 +309,36 @@ func TestClient_Renew_StuckBatch(t *testing.T) {
 		if err := c.Close(); err != nil {
 			t.Error(err)
 		}
-		mu.Lock() // a request that was given up may still be on its way out
+		mu.Lock() // the handler of a cancelled request may still be running
 		defer mu.Unlock()
 		if lost > 0 || batches < 100 {
-			t.Errorf("%d were seen lost, %d batches were stuck", lost, batches)
+			t.Errorf("leases were seen lost %d times and %d batches were stuck, want 0 and at least 100", lost, batches)
 		}
 	})
 }
 
-// A cluster that takes long to answer has renewed the lease all the same. So it is held
-// as long as an answer comes before the deadline.
-func TestClient_Renew_LateAnswersCount(t *testing.T) {
+// A renewal counts even if its response arrives after the next renewal was sent. The lease stays held
+// as long as a response arrives before the deadline.
+func TestClient_Renew_LateResponsesCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ttl = 3 * time.Second
 		g := newGrants()
-		var most, under atomic.Int64
+		var most, inFlight atomic.Int64
 		slow := func(r *http.Request) (*http.Response, error) {
 			if !strings.Contains(r.URL.Path, "renew") {
 				return g.RoundTrip(r)
 			}
-			most.Store(max(most.Load(), under.Add(1)))
-			defer under.Add(-1)
-			answer, err := g.RoundTrip(r)
+			most.Store(max(most.Load(), inFlight.Add(1)))
+			defer inFlight.Add(-1)
+			resp, err := g.RoundTrip(r)
 			select {
 			case <-time.After(ttl / 2):
-				return answer, err
+				return resp, err
 			case <-r.Context().Done():
 				return nil, r.Context().Err()
 			}
 		}
-		c := holding(t, map[string]endpoint{"a:1": slow}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": slow}, "a:1")
 		l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: ttl})
 		if err != nil {
 			t.Fatal(err)
@@ -347,17 +349,17 @@ func TestClient_Renew_LateAnswersCount(t *testing.T) {
 				t.Fatal(err)
 			}
 			if time.Now().After(g.until("x")) {
-				t.Fatal("the server has let it run out, and the client believes that it holds it")
+				t.Fatal("the server has expired the grant while the client holds the lease")
 			}
 		}
-		if n := most.Load(); n < 2 || n > 8 { // the regular ones, and at most six last calls
-			t.Errorf("%d renewals were on their way at a time, want 2 to 8", n)
+		if n := most.Load(); n < 2 || n > 8 { // the regular renewals, and at most six final attempts
+			t.Errorf("%d renewals were in flight at the same time, want 2 to 8", n)
 		}
 		if err := l.Release(); err != nil {
 			t.Error(err)
 		}
 		synctest.Wait()
-		if n := under.Load(); n != 0 {
+		if n := inFlight.Load(); n != 0 {
 			t.Errorf("%d renewals have outlived the lease", n)
 		}
 	})

@@ -31,16 +31,16 @@ func requestIDs(t *testing.T, requests []sent) []string {
 	return ids
 }
 
-// An acquire whose answer was lost is sent again with the same request id, the
-// caller's or the client's own.
-func TestAPI_Acquire_AnswerLost_RepeatsTheRequestID(t *testing.T) {
+// An acquire whose response was lost is retried with the same request ID, whether the caller or the
+// client has chosen that ID.
+func TestAPI_Acquire_ResponseLost_RepeatsTheRequestID(t *testing.T) {
 	for _, own := range []string{"", "mine-1"} {
 		f := serve(t, func(n int, w http.ResponseWriter, _ *http.Request) {
 			if n <= 2 {
-				breakOff(w)
+				closeConnection(w)
 				return
 			}
-			answerGrant(w)
+			respondGrant(w)
 		})
 		a := acquireA
 		a.RequestID = own
@@ -50,17 +50,16 @@ func TestAPI_Acquire_AnswerLost_RepeatsTheRequestID(t *testing.T) {
 		}
 		ids := requestIDs(t, f.got())
 		if len(ids) != 3 || ids[0] == "" || ids[1] != ids[0] || ids[2] != ids[0] {
-			t.Errorf("request ids %q; want the same one three times", ids)
+			t.Errorf("the request IDs are %q, want the same ID three times", ids)
 		}
 		if own != "" && ids[0] != own {
-			t.Errorf("request id %q, want the caller's %q", ids[0], own)
+			t.Errorf("the request ID is %q, want the caller's %q", ids[0], own)
 		}
 	}
 }
 
-// Two calls are two requests.
 func TestAPI_Acquire_MakesANewRequestIDForEachCall(t *testing.T) {
-	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { answerGrant(w) })
+	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondGrant(w) })
 	c := dial(t, f.URL)
 	for range 2 {
 		if _, err := c.Acquire(t.Context(), acquireA); err != nil {
@@ -72,8 +71,7 @@ func TestAPI_Acquire_MakesANewRequestIDForEachCall(t *testing.T) {
 	}
 }
 
-// Renew and release whose answers were lost are repeated too.
-func TestAPI_RenewAndRelease_AnswerLost_AreRepeated(t *testing.T) {
+func TestAPI_RenewAndRelease_ResponseLost_AreRetried(t *testing.T) {
 	calls := map[string]func(*API) error{
 		"renew": func(c *API) error {
 			_, err := c.Renew(t.Context(), wire.RenewRequest{Name: "jobs/a", Holder: "h", Token: 7})
@@ -87,10 +85,10 @@ func TestAPI_RenewAndRelease_AnswerLost_AreRepeated(t *testing.T) {
 	for name, call := range calls {
 		f := serve(t, func(n int, w http.ResponseWriter, _ *http.Request) {
 			if n == 1 {
-				breakOff(w)
+				closeConnection(w)
 				return
 			}
-			answerGrant(w)
+			respondGrant(w)
 		})
 		if err := call(dial(t, f.URL)); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -101,17 +99,17 @@ func TestAPI_RenewAndRelease_AnswerLost_AreRepeated(t *testing.T) {
 	}
 }
 
-// That a later try had no effect does not tell what came of an earlier one: the
+// The refusal of a later attempt says nothing about an earlier attempt whose response was lost, so the
 // outcome stays unknown.
 func TestAPI_Acquire_UnknownIsNotForgotten(t *testing.T) {
 	f := serve(t, func(n int, w http.ResponseWriter, _ *http.Request) {
 		if n == 1 {
-			breakOff(w)
+			closeConnection(w)
 			return
 		}
-		answerProblem(w, http.StatusServiceUnavailable, "no_leader")
+		respondProblem(w, http.StatusServiceUnavailable, "no_leader")
 	})
-	_, err := dial(t, f.URL, dead(t)).Acquire(within(t, 200*time.Millisecond), acquireA)
+	_, err := dial(t, f.URL, unusedAddress(t)).Acquire(within(t, 200*time.Millisecond), acquireA)
 	if !errors.Is(err, ErrUnknown) || errors.Is(err, ErrUnavailable) {
 		t.Fatalf("err = %v; want ErrUnknown alone", err)
 	}
@@ -120,31 +118,31 @@ func TestAPI_Acquire_UnknownIsNotForgotten(t *testing.T) {
 		t.Errorf("error %+v; want the request id that was sent", e)
 	}
 	if len(f.got()) < 2 {
-		t.Error("there was no try after the broken one, so nothing is shown")
+		t.Error("inconclusive: the client did not retry after the broken connection")
 	}
 }
 
-// A definite answer settles what earlier tries left open.
-func TestAPI_Acquire_AnswerAfterUnknown_IsTheAnswer(t *testing.T) {
+// A definite response resolves the unknown outcome of an earlier attempt.
+func TestAPI_Acquire_SucceedsAfterAnUnknownOutcome(t *testing.T) {
 	f := serve(t, func(n int, w http.ResponseWriter, _ *http.Request) {
 		if n == 1 {
-			answerProblem(w, http.StatusGatewayTimeout, "outcome_unknown")
+			respondProblem(w, http.StatusGatewayTimeout, "outcome_unknown")
 			return
 		}
-		answerGrant(w)
+		respondGrant(w)
 	})
 	if _, err := dial(t, f.URL).Acquire(t.Context(), acquireA); err != nil {
-		t.Errorf("err = %v", err)
+		t.Errorf("Acquire returned %v, want a grant", err)
 	}
 }
 
-// Servers that are not there, or cannot serve, are passed over.
-func TestAPI_Acquire_ServerDownOrWithoutQuorum_AsksTheNext(t *testing.T) {
+// The client skips servers that are down or have no quorum, and remembers the leader.
+func TestAPI_Acquire_ServerDownOrWithoutQuorum_TriesTheNext(t *testing.T) {
 	cut := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
-		answerProblem(w, http.StatusServiceUnavailable, "no_quorum")
+		respondProblem(w, http.StatusServiceUnavailable, "no_quorum")
 	})
-	leader := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { answerGrant(w) })
-	c := dial(t, dead(t), cut.URL, leader.URL)
+	leader := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondGrant(w) })
+	c := dial(t, unusedAddress(t), cut.URL, leader.URL)
 	if _, err := c.Acquire(t.Context(), acquireA); err != nil {
 		t.Fatal(err)
 	}
@@ -155,12 +153,12 @@ func TestAPI_Acquire_ServerDownOrWithoutQuorum_AsksTheNext(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := len(cut.got()); n != 1 {
-		t.Errorf("the server without quorum was asked %d times; want once, then the leader first", n)
+		t.Errorf("the server without a quorum got %d requests, want 1", n)
 	}
 }
 
-// When no server is there the call ends at its timeout, says that nothing
-// happened, and why for each server.
+// If all servers are down, the call returns ErrUnavailable at its timeout, with the reason for each
+// server.
 func TestAPI_Acquire_AllServersDown_IsUnavailableAtTheTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := network{"a:1": refuse, "b:2": refuse}.client(t, Config{
@@ -182,8 +180,9 @@ func TestAPI_Acquire_AllServersDown_IsUnavailableAtTheTimeout(t *testing.T) {
 	})
 }
 
-// What a server that cannot serve says is worth more than one that is not there.
-func TestAPI_Acquire_Unavailable_SaysWhatTheServersSaid(t *testing.T) {
+// The error reports the response of a server that has no quorum, because that is more informative than
+// another server's refused connection.
+func TestAPI_Acquire_Unavailable_PrefersAServersResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := network{"a:1": respond(503, `{"status":503,"code":"no_quorum","detail":"n1 reaches only itself"}`), "b:2": refuse}.client(t,
 			Config{Servers: []string{"a:1", "b:2"}})
@@ -195,24 +194,23 @@ func TestAPI_Acquire_Unavailable_SaysWhatTheServersSaid(t *testing.T) {
 	})
 }
 
-// A server that takes requests and never answers costs one try, not the call.
-func TestAPI_Acquire_ServerHangs_AsksTheNext(t *testing.T) {
+// A server that never responds makes one attempt time out, and the call continues at the next server.
+func TestAPI_Acquire_ServerHangs_TriesTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := network{"a:1": hang, "b:2": respond(200, `{"name":"jobs/a","holder":"h","token":7}`)}.client(t, Config{
 			Servers: []string{"a:1", "b:2"}, TryTimeout: time.Second,
 		})
 		start := time.Now()
 		if grant, err := c.Acquire(t.Context(), acquireA); err != nil || grant.Token != 7 {
-			t.Fatalf("Acquire = %+v, %v", grant, err)
+			t.Fatalf("Acquire = %+v, %v; want token 7", grant, err)
 		}
 		if took := time.Since(start); took != time.Second {
-			t.Errorf("took %v, want the one try of 1s", took)
+			t.Errorf("Acquire took %v, want 1s, the timeout of one attempt", took)
 		}
 	})
 }
 
-// The pause between rounds grows to a bound.
-func TestPause_GrowsToABound(t *testing.T) {
+func TestBackoff_GrowsUpToALimit(t *testing.T) {
 	for _, tt := range []struct {
 		round    int
 		min, max time.Duration
@@ -229,8 +227,8 @@ func TestPause_GrowsToABound(t *testing.T) {
 	}
 }
 
-// A caller that cancels while the request is under way cannot know its outcome.
-func TestAPI_Acquire_CancelledUnderWay_IsUnknown(t *testing.T) {
+// A caller that cancels while the request is in flight cannot know its outcome.
+func TestAPI_Acquire_CancelledInFlight_IsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := network{"a:1": hang}.client(t, Config{Servers: []string{"a:1"}})
 		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, errStopped)
@@ -244,28 +242,27 @@ func TestAPI_Acquire_CancelledUnderWay_IsUnknown(t *testing.T) {
 
 var errStopped = errors.New("stopped by the test")
 
-// A caller that cancels before anything was sent is told just that.
-func TestAPI_Acquire_CancelledBefore_IsTheCausesError(t *testing.T) {
+// If the context has ended before a request was sent, the error is only the context's cause.
+func TestAPI_Acquire_CancelledBeforeSending_ReturnsTheCause(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errStopped)
-	_, err := dial(t, dead(t)).Acquire(ctx, acquireA)
+	_, err := dial(t, unusedAddress(t)).Acquire(ctx, acquireA)
 	if !errors.Is(err, errStopped) || errors.Is(err, ErrUnknown) || errors.Is(err, ErrUnavailable) {
 		t.Errorf("err = %v; want only the cause", err)
 	}
 }
 
-// A read has no effect, so a read whose connection breaks is not unknown.
-// Something between a client and the cluster passes an acquire on and answers with a page
-// of its own. What has been granted is given back.
-func TestClient_Acquire_ForeignAnswer_LeavesNothing(t *testing.T) {
+// A proxy forwards an acquire, but responds with its own HTML page. The call fails, and the client
+// looks up the grant and releases it.
+func TestClient_Acquire_UnexpectedResponse_ReleasesTheGrant(t *testing.T) {
 	f := serve(t, func(n int, w http.ResponseWriter, r *http.Request) {
 		switch {
 		case n == 1:
 			fmt.Fprint(w, "<html>please log in</html>")
 		case r.URL.Path == "/v1/release":
-			answerJSON(w, http.StatusOK, wire.Release{Name: "jobs/a", Token: 7})
+			respondJSON(w, http.StatusOK, wire.Release{Name: "jobs/a", Token: 7})
 		default:
-			answerJSON(w, http.StatusOK, []wire.Request{{Name: "jobs/a", Holder: "h", State: "granted", Token: 7}})
+			respondJSON(w, http.StatusOK, []wire.Request{{Name: "jobs/a", Holder: "h", State: "granted", Token: 7}})
 		}
 	})
 	c, err := New(Config{Servers: []string{f.URL}, Holder: "h"})
@@ -273,7 +270,7 @@ func TestClient_Acquire_ForeignAnswer_LeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := c.Acquire(t.Context(), "jobs/a", AcquireOptions{}); err == nil || !strings.Contains(err.Error(), "please log in") {
-		t.Errorf("the error is %v", err)
+		t.Errorf("Acquire returned %v, want an error that quotes the page", err)
 	}
 	if err := c.Close(); err != nil {
 		t.Error(err)
@@ -284,8 +281,8 @@ func TestClient_Acquire_ForeignAnswer_LeavesNothing(t *testing.T) {
 	}
 }
 
-// If no server ever had the request, there is nothing to clean up.
-func TestClient_Acquire_NeverSent_ClosesAtOnce(t *testing.T) {
+// If the request never reached a server, Close has nothing to clean up.
+func TestClient_Acquire_NeverSent_ClosesImmediately(t *testing.T) {
 	for _, wait := range []time.Duration{0, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			n := &http.Client{Transport: network{"a:1": refuse, "b:2": refuse}}
@@ -295,28 +292,29 @@ func TestClient_Acquire_NeverSent_ClosesAtOnce(t *testing.T) {
 			}
 			begun := time.Now()
 			if _, err := c.Acquire(t.Context(), "jobs/a", AcquireOptions{Wait: wait}); !errors.Is(err, ErrUnavailable) {
-				t.Errorf("the error is %v", err)
+				t.Errorf("Acquire returned %v, want ErrUnavailable", err)
 			}
 			if err := c.Close(); err != nil {
 				t.Error(err)
 			}
 			if took := time.Since(begun) - wait; took != time.Second {
-				t.Errorf("it took %v besides the wait", took)
+				t.Errorf("Acquire and Close took %v more than the wait, want only the timeout of 1s", took)
 			}
 		})
 	}
 }
 
-func TestAPI_Lease_AnswerLost_IsUnavailable(t *testing.T) {
-	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { breakOff(w) })
+// A read has no effect, so a lost response causes ErrUnavailable instead of ErrUnknown.
+func TestAPI_Lease_ResponseLost_IsUnavailable(t *testing.T) {
+	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { closeConnection(w) })
 	_, err := dial(t, f.URL).Lease(within(t, 150*time.Millisecond), "jobs/a", "")
 	if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknown) {
 		t.Errorf("err = %v; want ErrUnavailable", err)
 	}
 }
 
-// A retry that comes so late that the cluster has forgotten how the grant ended reports no loss:
-// its first try may have ended it.
+// A retry may arrive after the cluster has forgotten how the grant ended. The outcome is then unknown
+// rather than a loss, because the first attempt may have ended the grant.
 func TestAPI_ReleaseAndRevoke_EndForgotten_IsUnknown(t *testing.T) {
 	for _, c := range []struct {
 		firstLost bool
@@ -329,22 +327,22 @@ func TestAPI_ReleaseAndRevoke_EndForgotten_IsUnknown(t *testing.T) {
 	} {
 		api := dial(t, serve(t, func(n int, w http.ResponseWriter, _ *http.Request) {
 			if c.firstLost && n%2 == 1 {
-				breakOff(w)
+				closeConnection(w)
 				return
 			}
-			answerJSON(w, http.StatusGone, wire.Problem{Status: http.StatusGone, Code: "lease_lost", How: c.how})
+			respondJSON(w, http.StatusGone, wire.Problem{Status: http.StatusGone, Code: "lease_lost", How: c.how})
 		}).URL)
 		_, released := api.Release(t.Context(), wire.ReleaseRequest{Name: "jobs/a", Holder: "h", Token: 7})
 		_, revoked := api.Revoke(t.Context(), wire.RevokeRequest{Name: "jobs/a", Token: 7})
 		for _, err := range []error{released, revoked} {
 			if !errors.Is(err, c.want) || errors.Is(err, c.not) {
-				t.Errorf("first answer lost: %v, how %q: got %v, want %v", c.firstLost, c.how, err, c.want)
+				t.Errorf("first response lost: %v, how %q: got %v, want %v", c.firstLost, c.how, err, c.want)
 			}
 		}
 	}
 }
 
-// When one call has found the new leader, the others do not sit out their backoffs.
+// When one call has found the new leader, the other calls end their backoffs early.
 func TestAPI_NewLeader_EndsBackoffs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, elected := newGrants(), time.Now().Add(2*time.Second)
@@ -358,13 +356,14 @@ func TestAPI_NewLeader_EndsBackoffs(t *testing.T) {
 		}}.client(t, Config{Servers: []string{"a:1", "b:1"}})
 		acquireMany(t, api, 50)
 		if took := time.Since(*found.Load()); took > voteGrace {
-			t.Errorf("the last call was answered %v after the first", took)
+			t.Errorf("the last call finished %v after the first, want at most %v", took, voteGrace)
 		}
 	})
 }
 
-// A call that the new leader cannot serve either goes on backing off.
-func TestPauses_EndEarlyOnce(t *testing.T) {
+// The discovery of a new leader ends only one backoff of a call early. If that leader cannot serve the
+// call either, the call backs off as usual.
+func TestBackoffTimer_EndsEarlyOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		newLeader := make(chan struct{})
 		close(newLeader)
@@ -377,9 +376,9 @@ func TestPauses_EndEarlyOnce(t *testing.T) {
 	})
 }
 
-// A write that broke something in a node, or was passed on by a mesh that then lost the
-// answer, may have happened: it is repeated if that is safe, and unknown if not.
-func TestAPI_MayHaveHappened(t *testing.T) {
+// After an internal error of a node, or a 503 from a service mesh, the request may have been applied.
+// An acquire is retried, because that is safe. A write to a register returns ErrUnknown.
+func TestAPI_AmbiguousError_RetriesOnlyIdempotentRequests(t *testing.T) {
 	for name, lost := range map[string]endpoint{
 		"a bug in the node": func(*http.Request) (*http.Response, error) {
 			return reply(wire.Problem{Status: 500, Code: "internal", Detail: "a bug"})
@@ -388,46 +387,47 @@ func TestAPI_MayHaveHappened(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, asked := newGrants(), 0
+				g, requests := newGrants(), 0
 				api := network{"a:1": func(r *http.Request) (*http.Response, error) {
-					if asked++; asked%2 == 1 {
+					if requests++; requests%2 == 1 {
 						_, _ = g.RoundTrip(r)
 						return lost(r)
 					}
 					return g.RoundTrip(r)
 				}}.client(t, Config{Servers: []string{"a:1"}})
-				if grant, err := api.Acquire(t.Context(), acquireA); err != nil || grant.Token != 1 || asked != 2 {
-					t.Errorf("acquire: %+v, %v after %d requests", grant, err, asked)
+				if grant, err := api.Acquire(t.Context(), acquireA); err != nil || grant.Token != 1 || requests != 2 {
+					t.Errorf("Acquire = %+v, %v after %d requests; want token 1 after 2", grant, err, requests)
 				}
-				asked = 0
-				if _, err := api.PutRegister(t.Context(), "r", wire.WriteRequest{Value: "v"}); !errors.Is(err, ErrUnknown) || asked != 1 {
-					t.Errorf("write: %v after %d requests", err, asked)
+				requests = 0
+				if _, err := api.PutRegister(t.Context(), "r", wire.WriteRequest{Value: "v"}); !errors.Is(err, ErrUnknown) || requests != 1 {
+					t.Errorf("PutRegister returned %v after %d requests, want ErrUnknown after 1", err, requests)
 				}
 			})
 		})
 	}
 }
 
-// What a caller is told in the meantime is his to keep: it does not change while the call goes on.
-func TestWithTrouble_ErrorStaysAsItWas(t *testing.T) {
+// The caller may keep an error that WithTrouble has reported. The client does not modify that error
+// while the call continues.
+func TestWithTrouble_ReportedErrorIsNotModified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		asked := 0
+		requests := 0
 		api := network{"a:1": func(r *http.Request) (*http.Response, error) {
-			if asked++; asked == 1 {
+			if requests++; requests == 1 {
 				return nil, io.ErrUnexpectedEOF
 			}
 			return reply(wire.Problem{Status: 503, Code: "no_leader"})
 		}}.client(t, Config{Servers: []string{"a:1"}})
-		var told []error
-		ctx, cancel := context.WithTimeout(WithTrouble(t.Context(), func(err error) { told = append(told, err) }), time.Minute)
+		var reported []error
+		ctx, cancel := context.WithTimeout(WithTrouble(t.Context(), func(err error) { reported = append(reported, err) }), time.Minute)
 		defer cancel()
 		a := acquireA
 		a.WaitMillis = 600_000
 		if _, err := api.Acquire(ctx, a); !errors.Is(err, ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("in the end: %v", err)
+			t.Errorf("Acquire returned %v, want ErrUnknown and DeadlineExceeded", err)
 		}
-		if len(told) == 0 || errors.Is(told[0], context.DeadlineExceeded) {
-			t.Errorf("told %v, with what has happened since", told)
+		if len(reported) == 0 || errors.Is(reported[0], context.DeadlineExceeded) {
+			t.Errorf("the reported errors are %v, want a first error that does not contain the later deadline", reported)
 		}
 	})
 }

@@ -15,11 +15,11 @@ import (
 	"leasehold/lease"
 )
 
-// A follower's redirect is followed with method and body, and the leader is
-// asked first from then on.
+// The client follows a redirect with the same method and body, and sends later requests directly to the
+// leader.
 func TestAPI_Acquire_FollowsARedirectAndRemembersTheLeader(t *testing.T) {
-	leader := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { answerGrant(w) })
-	follower := serve(t, sendTo(leader))
+	leader := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondGrant(w) })
+	follower := serve(t, redirectTo(leader))
 	c := dial(t, follower.URL)
 	for range 2 {
 		if _, err := c.Acquire(t.Context(), acquireA); err != nil {
@@ -27,19 +27,19 @@ func TestAPI_Acquire_FollowsARedirectAndRemembersTheLeader(t *testing.T) {
 		}
 	}
 	if n := len(follower.got()); n != 1 {
-		t.Errorf("the follower was asked %d times, want once", n)
+		t.Errorf("the follower got %d requests, want 1", n)
 	}
 	got := leader.got()
 	if len(got) != 2 || got[0].method != "POST" || got[0].uri != "/v1/acquire?via=n2" || got[1].uri != "/v1/acquire" {
-		t.Fatalf("the leader got %v", got)
+		t.Fatalf("the leader got %v, want a redirected acquire and a direct acquire", got)
 	}
 	if got[0].body != follower.got()[0].body {
 		t.Errorf("body %q at the leader, %q at the follower", got[0].body, follower.got()[0].body)
 	}
 }
 
-// Two followers that point at each other are not chased: a round asks each of
-// them once, and nothing happened.
+// Two followers that redirect to each other do not cause a loop. In one round, each follower gets one
+// request, and the call fails with ErrUnavailable.
 func TestAPI_Acquire_FollowsOneRedirectAtMost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hops := 0
@@ -63,17 +63,17 @@ func TestAPI_Acquire_FollowsOneRedirectAtMost(t *testing.T) {
 	})
 }
 
-// A leader that went away is not asked first again, and another is found.
+// When the remembered leader is gone, the client finds the new leader and remembers it instead.
 func TestAPI_Acquire_LeaderGone_FindsTheNext(t *testing.T) {
-	old := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { answerGrant(w) })
+	old := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondGrant(w) })
 	var leader *fake
 	var mu sync.Mutex
 	leading := old
-	leader = serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { answerGrant(w) })
+	leader = serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondGrant(w) })
 	follower := serve(t, func(n int, w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
-		sendTo(leading)(n, w, r)
+		redirectTo(leading)(n, w, r)
 	})
 	c := dial(t, follower.URL)
 	if _, err := c.Acquire(t.Context(), acquireA); err != nil {
@@ -91,20 +91,20 @@ func TestAPI_Acquire_LeaderGone_FindsTheNext(t *testing.T) {
 	}
 }
 
-// A try whose time is up before it got a connection has sent nothing.
-func TestAPI_Exchange_TimeUpBeforeTheConnection_HadNoEffect(t *testing.T) {
-	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { answerGrant(w) })
+// An attempt whose context ends before it has a connection has sent nothing, so its outcome is known.
+func TestAPI_Dispatch_CancelledBeforeConnecting_HasNoEffect(t *testing.T) {
+	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondGrant(w) })
 	c := dial(t, f.URL)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	o := c.dispatch(ctx, f.URL, f.URL+"/v1/acquire", request{method: "POST", body: []byte("{}")})
 	if o.verdict != noEffect || !errors.Is(o.err, ErrUnavailable) {
-		t.Errorf("verdict %v, %v; want nothing, unavailable", o.verdict, o.err)
+		t.Errorf("the verdict is %v with the error %v, want noEffect and ErrUnavailable", o.verdict, o.err)
 	}
 }
 
-// Every code of the API gives its sentinel, with the problem as the server wrote
-// it; a definite refusal is not asked for again.
+// Each error code maps to its sentinel error, and the Error keeps the fields of the response. A
+// definite refusal is not retried.
 func TestAPI_Errors_MapCodesToSentinels(t *testing.T) {
 	for _, tt := range []struct {
 		status int
@@ -120,20 +120,20 @@ func TestAPI_Errors_MapCodesToSentinels(t *testing.T) {
 		{403, "forbidden", nil},
 	} {
 		f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
-			answerJSON(w, tt.status, wire.Problem{
+			respondJSON(w, tt.status, wire.Problem{
 				Status: tt.status, Code: tt.code, Detail: "why", Index: 12, Lease: &wire.Lease{Token: 9},
 			})
 		})
 		_, err := dial(t, f.URL).Acquire(t.Context(), acquireA)
 		var e *Error
 		if !errors.As(err, &e) {
-			t.Fatalf("%s: err = %v", tt.code, err)
+			t.Fatalf("%s: got %v, want an *Error", tt.code, err)
 		}
 		if e.Status != tt.status || e.Code != tt.code || e.Index != 12 || e.Lease.Token != 9 || e.RequestID == "" {
-			t.Errorf("%s: %+v", tt.code, e)
+			t.Errorf("%s: the error is %+v, want the fields of the response and a request ID", tt.code, e)
 		}
 		if err.Error() != tt.code+": why" {
-			t.Errorf("message %q", err)
+			t.Errorf("the message is %q, want %q", err, tt.code+": why")
 		}
 		for _, sentinel := range []error{
 			lease.ErrHeld, lease.ErrNotHolder, lease.ErrLost, lease.ErrRequestEnded, ErrUnavailable, ErrUnknown,
@@ -143,14 +143,14 @@ func TestAPI_Errors_MapCodesToSentinels(t *testing.T) {
 			}
 		}
 		if n := len(f.got()); n != 1 {
-			t.Errorf("%s: asked %d times, want once", tt.code, n)
+			t.Errorf("%s: the request was sent %d times, want once", tt.code, n)
 		}
 	}
 }
 
-// Answers that no leasehold server gives are told apart by whether the request
-// may have passed through.
-func TestAPI_Acquire_AnswerOfAProxy(t *testing.T) {
+// A response that is not JSON does not come from a leasehold server. If its status is a gateway error,
+// a proxy may have forwarded the request, so the outcome is unknown.
+func TestAPI_Acquire_GatewayErrorIsUnknown(t *testing.T) {
 	for _, tt := range []struct {
 		status int
 		want   error
@@ -161,7 +161,7 @@ func TestAPI_Acquire_AnswerOfAProxy(t *testing.T) {
 			c := network{"a:1": respond(tt.status, "<html>not JSON</html>")}.client(t, Config{Servers: []string{"a:1"}})
 			_, err := c.Acquire(t.Context(), acquireA)
 			if err == nil {
-				t.Errorf("%d: no error", tt.status)
+				t.Errorf("status %d: Acquire returned no error", tt.status)
 			}
 			for _, sentinel := range []error{ErrUnknown, ErrUnavailable} {
 				if got := errors.Is(err, sentinel); got != (sentinel == tt.want) {
@@ -172,10 +172,11 @@ func TestAPI_Acquire_AnswerOfAProxy(t *testing.T) {
 	}
 }
 
-// Another service may have the address of a server by now, and be friendly. What it
-// says is no grant, and no renewal: the others are asked.
-func TestAPI_Strangers(t *testing.T) {
-	writes := map[string]func(context.Context, *API) error{
+// An unrelated service may have taken over the address of a server, and may even respond with 200. The
+// client does not mistake that response for a success, and tries the other servers. If there are no
+// other servers, the call fails immediately.
+func TestAPI_UnrelatedService_IsSkippedByLeaseCalls(t *testing.T) {
+	calls := map[string]func(context.Context, *API) error{
 		"acquire": func(ctx context.Context, c *API) error { _, err := c.Acquire(ctx, acquireA); return err },
 		"renew": func(ctx context.Context, c *API) error {
 			_, err := c.Renew(ctx, wire.RenewRequest{Name: "jobs/a", Holder: "h", Token: 1})
@@ -208,21 +209,21 @@ func TestAPI_Strangers(t *testing.T) {
 			n := network{"a:1": respond(service.status, service.body), "b:2": g.RoundTrip}
 			for _, what := range []string{"acquire", "renew", "renew many", "read", "release"} {
 				c := n.client(t, Config{Servers: []string{"a:1", "b:2"}})
-				if err := writes[what](t.Context(), c); err != nil {
-					t.Errorf("%s beside %v: %v", what, service, err)
+				if err := calls[what](t.Context(), c); err != nil {
+					t.Errorf("%s with one server and the service %v failed: %v", what, service, err)
 				}
 				begun := time.Now()
 				alone := n.client(t, Config{Servers: []string{"a:1"}})
-				if err := writes[what](t.Context(), alone); err == nil || !strings.Contains(err.Error(), fmt.Sprint("responded with ", service.status)) || time.Since(begun) != 0 {
-					t.Errorf("%s, nobody but %v: %v after %v", what, service, err, time.Since(begun))
+				if err := calls[what](t.Context(), alone); err == nil || !strings.Contains(err.Error(), fmt.Sprint("responded with ", service.status)) || time.Since(begun) != 0 {
+					t.Errorf("%s with only the service %v returned %v after %v, want an immediate error with the status", what, service, err, time.Since(begun))
 				}
 			}
 		})
 	}
 }
 
-// So it is with the other calls: another service has no empty list of leases, and no backup.
-func TestAPI_Strangers_OtherCalls(t *testing.T) {
+// The response of an unrelated service is not mistaken for an empty list or for a backup either.
+func TestAPI_UnrelatedService_IsSkippedByOtherCalls(t *testing.T) {
 	for name, tt := range map[string]struct {
 		body string
 		read func(context.Context, *API) (any, error)
@@ -241,40 +242,39 @@ func TestAPI_Strangers_OtherCalls(t *testing.T) {
 			return file, err
 		}},
 	} {
-		for _, stranger := range []string{"{}", "<html>", ""} {
-			t.Run(name+" beside "+stranger, func(t *testing.T) {
-				asked := false
-				n := network{"a:1": respond(200, stranger), "b:2": func(r *http.Request) (*http.Response, error) {
-					asked = true
+		for _, unrelated := range []string{"{}", "<html>", ""} {
+			t.Run(name+" after "+unrelated, func(t *testing.T) {
+				reachedServer := false
+				n := network{"a:1": respond(200, unrelated), "b:2": func(r *http.Request) (*http.Response, error) {
+					reachedServer = true
 					resp, err := respond(200, tt.body)(r)
 					resp.Header = http.Header{"Content-Type": {"application/octet-stream"}}
 					return resp, err
 				}}
-				if got, err := tt.read(t.Context(), n.client(t, Config{Servers: []string{"a:1", "b:2"}})); err != nil || !asked {
-					t.Errorf("got %+v, %v", got, err)
+				if got, err := tt.read(t.Context(), n.client(t, Config{Servers: []string{"a:1", "b:2"}})); err != nil || !reachedServer {
+					t.Errorf("the call returned %+v, %v; want the response of the second server", got, err)
 				}
 			})
 		}
 	}
 }
 
-// Each call goes to its path with its query.
-func TestAPI_Calls_PathsAndQueries(t *testing.T) {
+func TestAPI_Calls_UseTheirPathsAndQueries(t *testing.T) {
 	f := serve(t, func(_ int, w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/v1/requests/r 1?":
-			answerJSON(w, 200, []wire.Request{{Name: "jobs/a"}})
+			respondJSON(w, 200, []wire.Request{{Name: "jobs/a"}})
 		case "/version":
-			answerJSON(w, 200, wire.Version{Version: "v1"})
+			respondJSON(w, 200, wire.Version{Version: "v1"})
 		case "/v1/status":
-			answerJSON(w, 200, wire.Status{})
+			respondJSON(w, 200, wire.Status{})
 		default:
 			name, _ := strings.CutPrefix(r.URL.Path, "/v1/leases/")
 			none := []string{}
-			answerJSON(w, 200, map[string]any{"name": name, "leases": none, "members": none, "entries": none})
+			respondJSON(w, 200, map[string]any{"name": name, "leases": none, "members": none, "entries": none})
 		}
 	})
-	f.tellsStatus = true
+	f.handlesStatus = true
 	c := dial(t, f.URL)
 	ctx := t.Context()
 	for _, tt := range []struct {
@@ -308,9 +308,9 @@ func TestAPI_Calls_PathsAndQueries(t *testing.T) {
 	}
 }
 
-// A stale read does not take the node that answers it for the leader.
-func TestAPI_Lease_Stale_TeachesNoLeader(t *testing.T) {
-	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { answerJSON(w, 200, wire.Lease{Name: "a"}) })
+// Any node can serve a stale read, so the client does not remember that node as the leader.
+func TestAPI_Lease_Stale_DoesNotSetTheLeader(t *testing.T) {
+	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondJSON(w, 200, wire.Lease{Name: "a"}) })
 	c := dial(t, f.URL)
 	if _, err := c.Lease(t.Context(), "a", Stale); err != nil || c.Leader() != "" {
 		t.Errorf("leader %q, err %v; want none", c.Leader(), err)
@@ -320,26 +320,26 @@ func TestAPI_Lease_Stale_TeachesNoLeader(t *testing.T) {
 	}
 }
 
-// The status of a node is that node's own: it is asked once, and no other.
-func TestAPI_Status_AsksOnlyTheNamedServer(t *testing.T) {
-	other := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { answerJSON(w, 200, wire.Status{ID: "n2"}) })
-	other.tellsStatus = true
+// A status describes one node, so Status does not fall back to another server.
+func TestAPI_Status_ContactsOnlyTheNamedServer(t *testing.T) {
+	other := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondJSON(w, 200, wire.Status{ID: "n2"}) })
+	other.handlesStatus = true
 	c := dial(t, other.URL)
-	_, err := c.Status(t.Context(), dead(t))
+	_, err := c.Status(t.Context(), unusedAddress(t))
 	if !errors.Is(err, ErrUnavailable) {
 		t.Errorf("err = %v; want ErrUnavailable", err)
 	}
 	if n := len(other.got()); n != 0 {
-		t.Errorf("another server was asked %d times", n)
+		t.Errorf("another server got %d requests, want 0", n)
 	}
 	if st, err := c.Status(t.Context(), other.URL); err != nil || st.ID != "n2" {
-		t.Errorf("Status = %+v, %v", st, err)
+		t.Errorf("Status = %+v, %v; want the ID n2", st, err)
 	}
 }
 
-// Text that JSON cannot carry is refused rather than changed in silence.
+// JSON cannot represent invalid UTF-8, so the client rejects such text instead of silently changing it.
 func TestAPI_Acquire_InvalidUTF8_IsRefused(t *testing.T) {
-	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { answerGrant(w) })
+	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondGrant(w) })
 	a := acquireA
 	a.Value = "\xff"
 	if _, err := dial(t, f.URL).Acquire(t.Context(), a); err == nil || len(f.got()) != 0 {
@@ -347,11 +347,10 @@ func TestAPI_Acquire_InvalidUTF8_IsRefused(t *testing.T) {
 	}
 }
 
-// One client serves many goroutines.
-func TestAPI_ManyGoroutines(t *testing.T) {
-	leader := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { answerGrant(w) })
-	follower := serve(t, sendTo(leader))
-	c := dial(t, follower.URL, dead(t))
+func TestAPI_IsSafeForConcurrentUse(t *testing.T) {
+	leader := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondGrant(w) })
+	follower := serve(t, redirectTo(leader))
+	c := dial(t, follower.URL, unusedAddress(t))
 	var wg sync.WaitGroup
 	for range 16 {
 		wg.Go(func() {

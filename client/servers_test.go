@@ -16,14 +16,14 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A client that was given one server learns the others from the leader, and goes on when the
-// one that it knew has been replaced. One that is gone is forgotten.
+// A client that is configured with one server discovers the other members, and keeps its lease while
+// the members are replaced. It forgets a discovered member that has left the cluster.
 func TestClient_LearnsMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
 		var mu sync.Mutex // guards alive
 		var alive []string
-		is := func(addresses ...string) {
+		setMembers := func(addresses ...string) {
 			mu.Lock()
 			defer mu.Unlock()
 			alive = addresses
@@ -43,38 +43,38 @@ func TestClient_LearnsMembers(t *testing.T) {
 			}
 			return g.RoundTrip(r)
 		}
-		is("a:1", "b:2")
-		c := holding(t, map[string]endpoint{"a:1": node, "b:2": node, "c:3": node}, "a:1")
+		setMembers("a:1", "b:2")
+		c := clientOf(t, map[string]endpoint{"a:1": node, "b:2": node, "c:3": node}, "a:1")
 		defer c.Close()
 		l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		is("b:2", "c:3")
+		setMembers("b:2", "c:3")
 		time.Sleep(time.Minute)
-		is("c:3")
+		setMembers("c:3")
 		time.Sleep(time.Minute)
 		if err := l.Err(); err != nil {
 			t.Errorf("the lease was lost after all servers had been replaced: %v", err)
 		}
 		synctest.Wait()
 		if got := c.api.servers.order(); len(got) != 2 || got[0] != "http://c:3" || got[1] != "http://a:1" {
-			t.Errorf("the client knows %v, want the leader and the one that it was given", got)
+			t.Errorf("the client knows %v, want the leader and the configured server", got)
 		}
 	})
 }
 
-// An observer, too, goes on at the members that were learned when those that were given are gone.
+// An observer continues at a discovered member when the configured server is gone.
 func TestClient_Observe_LearnsMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, begun := newGrants(), time.Now()
 		replaced := func() bool { return time.Since(begun) > 30*time.Second }
-		var asked []string
+		var requests []string
 		events := func() endpoint {
-			return streams(&asked, func(r *http.Request, w *io.PipeWriter) {
+			return streams(&requests, func(r *http.Request, w *io.PipeWriter) {
 				for (r.URL.Host != "a:1" || !replaced()) && sleep(r.Context(), time.Second) {
-					_, _ = io.WriteString(w, beat(0))
+					_, _ = io.WriteString(w, heartbeatFrame(0))
 				}
 			})
 		}
@@ -89,7 +89,7 @@ func TestClient_Observe_LearnsMembers(t *testing.T) {
 			}
 			return g.RoundTrip(r)
 		}
-		c := holding(t, map[string]endpoint{"a:1": node, "b:2": node}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": node, "b:2": node}, "a:1")
 		defer c.Close()
 		if _, err := c.Acquire(t.Context(), "x", AcquireOptions{}); err != nil {
 			t.Fatal(err)
@@ -98,7 +98,7 @@ func TestClient_Observe_LearnsMembers(t *testing.T) {
 		defer cancel()
 		for _, err := range c.Observe(ctx, "x") {
 			if err != nil && ctx.Err() == nil {
-				t.Fatalf("after %v: %v", time.Since(begun), err)
+				t.Fatalf("Observe failed after %v: %v", time.Since(begun), err)
 			}
 		}
 	})
@@ -108,7 +108,7 @@ func TestClient_Observe_LearnsMembers(t *testing.T) {
 // everyKindOfCall contains the ID of the cluster.
 func leaderOf(cluster string, term uint64) endpoint {
 	g := grantsOf(cluster)
-	return of(cluster, func(r *http.Request) (*http.Response, error) {
+	return inCluster(cluster, func(r *http.Request) (*http.Response, error) {
 		switch r.URL.Path {
 		case "/v1/status":
 			return reply(wire.Status{Role: "leader", Term: term, ClusterID: cluster, Leader: &wire.Node{Address: r.URL.Host}})
@@ -118,13 +118,14 @@ func leaderOf(cluster string, term uint64) endpoint {
 			header := http.Header{"Content-Type": {"application/octet-stream"}}
 			return &http.Response{StatusCode: 200, Header: header, Body: io.NopCloser(strings.NewReader(cluster))}, nil
 		case "/v1/events":
-			return streams(new([]string), says(beat(0), on(1, cluster, false)))(r)
+			return streams(new([]string), sends(heartbeatFrame(0), eventFrame(1, cluster, false)))(r)
 		}
 		return g.RoundTrip(r)
 	})
 }
 
-// everyKindOfCall has a call for each way to use the servers. It returns who has served it.
+// everyKindOfCall has one call for each way in which the client uses servers. Each call returns the ID
+// of the cluster that has served it.
 var everyKindOfCall = map[string]func(context.Context, *API) (cluster string, err error){
 	"Acquire": func(ctx context.Context, api *API) (string, error) {
 		g, err := api.Acquire(ctx, acquireOf(1))
@@ -162,7 +163,7 @@ func forEveryKindOfCall(t *testing.T, test func(t *testing.T, call func(*API) (s
 
 // followerOf is a node of cluster c1 that redirects every request except a status request.
 func followerOf(leader string) endpoint {
-	return of("c1", func(r *http.Request) (*http.Response, error) {
+	return inCluster("c1", func(r *http.Request) (*http.Response, error) {
 		if r.URL.Path == "/v1/status" {
 			return reply(wire.Status{Role: "follower", Term: 1, Leader: &wire.Node{Address: host(leader)}})
 		}
@@ -172,6 +173,8 @@ func followerOf(leader string) endpoint {
 	})
 }
 
+// forbidden returns an endpoint that refuses connections, and fails the test if it is contacted without
+// TLS.
 func forbidden(t *testing.T) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
 		if r.URL.Scheme == "http" {
@@ -185,7 +188,7 @@ func TestAPI_IgnoresANodeOfAnotherClusterThatIsListedFirst(t *testing.T) {
 	forEveryKindOfCall(t, func(t *testing.T, call func(*API) (string, error)) {
 		nodes := network{"x:1": leaderOf("c2", 9), "a:1": leaderOf("c1", 1), "b:2": followerOf("http://a:1")}
 		if got, err := call(nodes.client(t, Config{Servers: []string{"x:1", "a:1", "b:2"}})); got != "c1" || err != nil {
-			t.Errorf("served by %q, %v", got, err)
+			t.Errorf("the call was served by %q (error %v), want c1", got, err)
 		}
 	})
 }
@@ -202,14 +205,14 @@ func TestAPI_ClusterID_OverridesTheMajority(t *testing.T) {
 		nodes := network{"x:1": foreign, "y:2": foreign, "a:1": replaced(&gone, leaderOf("c1", 1), leaderOf("c2", 1))}
 		api := nodes.client(t, Config{Servers: []string{"x:1", "y:2", "a:1"}, ClusterID: "c1"})
 		if got, err := call(api); got != "c1" || err != nil {
-			t.Errorf("served by %q, %v", got, err)
+			t.Errorf("the call was served by %q (error %v), want c1", got, err)
 		}
 		gone.Store(true)
 		if got, err := call(api); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "cluster c2, not to cluster c1") {
-			t.Errorf("after the cluster was replaced: served by %q, %v", got, err)
+			t.Errorf("after the cluster was replaced, the call returned %q, %v; want ErrUnavailable with both cluster IDs", got, err)
 		}
 		if _, err := api.Status(t.Context(), "x:1"); !errors.Is(err, ErrUnavailable) {
-			t.Errorf("status of a node of the other cluster: %v", err)
+			t.Errorf("Status of a node of the other cluster returned %v, want ErrUnavailable", err)
 		}
 	})
 }
@@ -223,7 +226,7 @@ func TestAPI_ClusterID_FollowsARestore(t *testing.T) {
 		for _, now := range []bool{false, true} {
 			restored.Store(now)
 			if _, err := api.Lease(t.Context(), "x", ""); err != nil {
-				t.Errorf("restored %v: %v", now, err)
+				t.Errorf("Lease failed (restored: %v): %v", now, err)
 			}
 		}
 	})
@@ -247,7 +250,7 @@ func TestAPI_PlaintextRedirect_IsRetriedAtTheProxy(t *testing.T) {
 		}
 		onlyFollowers.Store(true)
 		if _, err := call(api); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), errPlaintext.Error()) {
-			t.Errorf("without a way to the leader: %v", err)
+			t.Errorf("when the proxy picks only followers, the call returned %v; want ErrUnavailable because of the plaintext redirect", err)
 		}
 	})
 }
@@ -267,12 +270,12 @@ func TestClient_DisableDiscovery_ContactsOnlyTheGivenServers(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if known := c.api.servers.all(); len(known) != 2 {
-			t.Errorf("the client knows %v", known)
+			t.Errorf("the client knows %v, want only the two configured servers", known)
 		}
 		deposed.Store(true)
 		for name, call := range everyKindOfCall {
 			if _, err := call(t.Context(), c.API()); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "discovery is off") {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s returned %v, want ErrUnavailable because discovery is off", name, err)
 			}
 		}
 	})
@@ -312,7 +315,7 @@ func TestAPI_SetKey_KeepsLeasesAndRequestsInFlight(t *testing.T) {
 		time.AfterFunc(time.Until(rotation), func() { _ = c.API().SetKey("new") })
 		time.Sleep(time.Until(rotation) - 50*time.Millisecond)
 		if _, err := c.API().Lease(t.Context(), "x", ""); err != nil {
-			t.Errorf("a request in flight: %v", err)
+			t.Errorf("the request that was in flight during the key change failed: %v", err)
 		}
 		if err := c.API().SetKey("not valid"); err == nil {
 			t.Error("a key with a space was accepted")
@@ -335,7 +338,7 @@ func TestAPI_SetKey_IsNotSentToAPlaintextLeader(t *testing.T) {
 		}
 		hasKey.Store(api.SetKey("secret") == nil)
 		if _, err := api.Lease(t.Context(), "x", ""); !errors.Is(err, ErrUnavailable) {
-			t.Errorf("got %v", err)
+			t.Errorf("Lease returned %v, want ErrUnavailable", err)
 		}
 	})
 }
@@ -349,10 +352,10 @@ func TestAPI_CallersDeadline_KeepsTheLeader(t *testing.T) {
 		}
 		silent.Store(true)
 		if _, err := api.Lease(within(t, 2*time.Millisecond), "x", ""); err == nil || api.Leader() != "http://a:1" {
-			t.Errorf("after the caller's deadline: leader %q, %v", api.Leader(), err)
+			t.Errorf("after the caller's deadline, the leader is %q and the error is %v; want a:1 and an error", api.Leader(), err)
 		}
 		if _, err := api.Lease(t.Context(), "x", ""); err == nil || api.Leader() != "" {
-			t.Errorf("after a whole attempt without a response: leader %q, %v", api.Leader(), err)
+			t.Errorf("after a whole attempt without a response, the leader is %q and the error is %v; want no leader and an error", api.Leader(), err)
 		}
 	})
 }

@@ -9,15 +9,16 @@ import (
 	"time"
 )
 
-// A lease that is held again while somebody asks for its changes tells him of the next one.
-func TestLease_Changed_BesideARenewal(t *testing.T) {
+// A call of Changed races with a renewal that makes an uncertain lease held again. The returned channel
+// must be closed by the time the lease is uncertain again.
+func TestLease_Changed_RacingWithARenewal_MissesNoChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := holding(t, map[string]endpoint{"a:1": hang}, "a:1")
+		c := clientOf(t, map[string]endpoint{"a:1": hang}, "a:1")
 		for i := range 20_000 {
 			l := newLease(c, t.Context(), granted{}.Grant, time.Second, time.Now().Add(-600*time.Millisecond)) // uncertain
 			renewed := make(chan struct{})
 			go func() {
-				for range i % 50 { // each time at another moment
+				for range i % 50 { // vary the timing of the race
 					l.Value()
 				}
 				l.renewed(renewalResult{sent: time.Now(), ttlMillis: 1000})
@@ -36,14 +37,15 @@ func TestLease_Changed_BesideARenewal(t *testing.T) {
 			select {
 			case <-changed:
 			default:
-				t.Fatalf("round %d: it has become %v, and nobody was told", i, l.State())
+				t.Fatalf("round %d: the lease has become %v, but the channel of Changed is open", i, l.State())
 			}
 			l.end(ErrReleased)
 		}
 	})
 }
 
-// A caller can see that the lease is uncertain before the timer of Changed has fired.
+// A caller can see that the lease is uncertain before the timer of Changed has fired. If a renewal then
+// makes the lease held again, the channel must still be closed.
 func TestLease_Changed_WithALateTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _, _ := outage(t, nil)
@@ -51,7 +53,7 @@ func TestLease_Changed_WithALateTimer(t *testing.T) {
 		changed := l.Changed()
 		backdate(l, DefaultTTL*6/10)
 		if state := l.State(); state != Uncertain {
-			t.Fatalf("the lease is %v", state)
+			t.Fatalf("the lease is %v, want uncertain", state)
 		}
 		l.renewed(renewalResult{sent: time.Now()})
 		select {
@@ -67,24 +69,24 @@ func TestLease_WaitHeld_BlocksWhileUncertain(t *testing.T) {
 		c, _, down := outage(t, nil)
 		l := mustAcquire(t, c, "x", AcquireOptions{})
 		if err := l.WaitHeld(within(t, 0)); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("held, with a context that has ended: %v", err)
+			t.Errorf("WaitHeld of a held lease with an ended context returned %v, want DeadlineExceeded", err)
 		}
 		down.Store(true)
 		time.Sleep(DefaultTTL / 2)
 		if err := l.WaitHeld(within(t, time.Second)); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("uncertain until the context ends: %v", err)
+			t.Errorf("WaitHeld of an uncertain lease returned %v, want DeadlineExceeded", err)
 		}
 		time.AfterFunc(time.Second, func() { down.Store(false) })
 		if err := l.WaitHeld(t.Context()); err != nil || l.State() != Held {
-			t.Errorf("after the outage: %v, and the lease is %v", err, l.State())
+			t.Errorf("after the outage, WaitHeld returned %v and the lease is %v; want nil and held", err, l.State())
 		}
 		down.Store(true)
 		time.Sleep(DefaultTTL / 2)
 		if err := l.WaitHeld(t.Context()); !errors.Is(err, ErrLost) {
-			t.Errorf("uncertain until the deadline: %v", err)
+			t.Errorf("WaitHeld during a permanent outage returned %v, want ErrLost", err)
 		}
 		if err := (*Lease)(nil).WaitHeld(t.Context()); !errors.Is(err, ErrNotAcquired) {
-			t.Errorf("a nil lease: %v", err)
+			t.Errorf("WaitHeld of a nil lease returned %v, want ErrNotAcquired", err)
 		}
 	})
 }

@@ -17,19 +17,19 @@ import (
 // script is what a fake server does with one stream of events.
 type script func(r *http.Request, w *io.PipeWriter)
 
-// streams answers each request with the script of its number, and the last one
-// from then on.
-func streams(asked *[]string, scripts ...script) func(*http.Request) (*http.Response, error) {
+// streams returns an endpoint that serves the nth request with the nth script, and repeats the last
+// script. It appends the host and query of each request to requests.
+func streams(requests *[]string, scripts ...script) func(*http.Request) (*http.Response, error) {
 	n := 0
 	return func(r *http.Request) (*http.Response, error) {
 		if r.URL.Path == "/v1/status" { // a probe is not a stream
 			return refuse(r)
 		}
-		*asked = append(*asked, r.URL.Host+" "+r.URL.RawQuery)
+		*requests = append(*requests, r.URL.Host+" "+r.URL.RawQuery)
 		play := scripts[min(n, len(scripts)-1)]
 		n++
 		in, out := io.Pipe()
-		// A real transport breaks the body off when the context ends.
+		// A real transport fails reads of the body when the context ends.
 		stop := context.AfterFunc(r.Context(), func() { in.CloseWithError(context.Cause(r.Context())) })
 		go func() {
 			defer stop()
@@ -41,41 +41,42 @@ func streams(asked *[]string, scripts ...script) func(*http.Request) (*http.Resp
 	}
 }
 
-// says sends text, with the frames of the events in it, and ends the stream.
-func says(text ...string) script {
+// sends returns a script that writes the frames and ends the stream.
+func sends(text ...string) script {
 	return func(_ *http.Request, w *io.PipeWriter) { _, _ = io.WriteString(w, strings.Join(text, "")) }
 }
 
-// saysAndGoesOn does the same and then beats until the client goes.
-func saysAndGoesOn(text ...string) script {
+// sendsThenHeartbeats writes the frames, and then a heartbeat every second until the client
+// disconnects.
+func sendsThenHeartbeats(text ...string) script {
 	return func(r *http.Request, w *io.PipeWriter) {
-		says(text...)(r, w)
+		sends(text...)(r, w)
 		for sleep(r.Context(), time.Second) {
-			_, _ = io.WriteString(w, beat(0))
+			_, _ = io.WriteString(w, heartbeatFrame(0))
 		}
 	}
 }
 
-// saysAndHangs says no more, as a paused server.
-func saysAndHangs(text ...string) script {
+// sendsThenHangs writes the frames and then stays silent, like a paused server.
+func sendsThenHangs(text ...string) script {
 	return func(r *http.Request, w *io.PipeWriter) {
-		says(text...)(r, w)
+		sends(text...)(r, w)
 		<-r.Context().Done()
 	}
 }
 
-func beat(since uint64) string {
+func heartbeatFrame(since uint64) string {
 	return fmt.Sprintf("event: heartbeat\ndata: {\"index\":99,\"since\":%d,\"term\":1,\"leader\":{\"id\":\"n1\",\"address\":\"h:1\"},\"node\":\"n1\"}\n\n", since)
 }
 
-// on is an event, more if there is more of its entry.
-func on(index uint64, kind string, more bool) string {
+// eventFrame returns the frame of an event. more says that the same log entry has further events.
+func eventFrame(index uint64, kind string, more bool) string {
 	return fmt.Sprintf("id: %d\nevent: %s\ndata: {\"index\":%d,\"kind\":%q,\"more\":%v}\n\n", index, kind, index, kind, more)
 }
 
-// watching runs a watch until it has seen n events or fails, and gives what it has
-// seen, the error and the servers that it moved to.
-func watching(t *testing.T, net network, o WatchOptions, n int, servers ...string) (seen []string, moves []string, err error) {
+// runWatch runs a watch until it has yielded n events or an error. It returns the events, the servers
+// to which the watch has moved, and the error.
+func runWatch(t *testing.T, net network, o WatchOptions, n int, servers ...string) (seen []string, moves []string, err error) {
 	t.Helper()
 	c := net.client(t, Config{Servers: servers, Timeout: 10 * time.Second})
 	o.Moved = func(server string, why error) { moves = append(moves, fmt.Sprintf("%s: %v", host(server), why)) }
@@ -91,46 +92,46 @@ func watching(t *testing.T, net network, o WatchOptions, n int, servers ...strin
 	return seen, moves, nil
 }
 
-// A watch that is cut off in the middle of an entry gets the entry as a whole from
-// the next server; what it has seen it does not see again; and it begins at the
-// now of the first server.
+// The first stream ends in the middle of a log entry. The watch resumes at the next server after the
+// last complete entry, and yields every event exactly once. Without Since, a watch starts at the index
+// of the first server's first heartbeat.
 func TestAPI_Watch_ResumesWithoutGapOrRepeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var asked []string
+		var requests []string
 		net := network{
-			"a:1": streams(&asked, says(beat(10), on(11, "granted", false), on(12, "released", true))),
-			"b:2": streams(&asked, saysAndGoesOn(beat(11), on(10, "old", false), on(11, "granted", false),
-				on(12, "released", true), on(12, "granted", false), on(15, "leader", false))),
+			"a:1": streams(&requests, sends(heartbeatFrame(10), eventFrame(11, "granted", false), eventFrame(12, "released", true))),
+			"b:2": streams(&requests, sendsThenHeartbeats(heartbeatFrame(11), eventFrame(10, "old", false), eventFrame(11, "granted", false),
+				eventFrame(12, "released", true), eventFrame(12, "granted", false), eventFrame(15, "leader", false))),
 		}
-		seen, moves, err := watching(t, net, WatchOptions{Prefix: "x/"}, 4, "a:1", "b:2")
+		seen, moves, err := runWatch(t, net, WatchOptions{Prefix: "x/"}, 4, "a:1", "b:2")
 		if want := "[11 granted 12 released 12 granted 15 leader]"; fmt.Sprint(seen) != want || err != nil {
-			t.Errorf("seen %v, %v; want %s", seen, err, want)
+			t.Errorf("the watch yielded %v (error %v), want %s", seen, err, want)
 		}
-		if want := "[a:1 prefix=x%2F b:2 prefix=x%2F&since=11]"; fmt.Sprint(asked) != want {
-			t.Errorf("asked %v, want %s", asked, want)
+		if want := "[a:1 prefix=x%2F b:2 prefix=x%2F&since=11]"; fmt.Sprint(requests) != want {
+			t.Errorf("the requests were %v, want %s", requests, want)
 		}
 		if len(moves) != 1 || !strings.HasPrefix(moves[0], "b:2: unreachable: a:1: ") {
-			t.Errorf("moves %v", moves)
+			t.Errorf("the watch moved to %v, want one move from a:1 to b:2", moves)
 		}
 	})
 }
 
-// A heartbeat moves the place on when nothing passes the filter, and only up to
-// what was sent.
+// A heartbeat advances the position from which a watch resumes, even if no event matches the filter.
+// The watch uses the heartbeat's field since, not the server's latest index.
 func TestAPI_Watch_ResumesFromHeartbeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var asked []string
-		net := network{"a:1": streams(&asked, says(beat(10), beat(40)), saysAndGoesOn(beat(40), on(41, "x", false)))}
-		seen, _, err := watching(t, net, WatchOptions{Since: new(uint64(7))}, 1, "a:1")
-		if err != nil || fmt.Sprint(seen, asked) != "[41 x] [a:1 since=7 a:1 since=40]" {
-			t.Errorf("seen %v, asked %v, %v", seen, asked, err)
+		var requests []string
+		net := network{"a:1": streams(&requests, sends(heartbeatFrame(10), heartbeatFrame(40)), sendsThenHeartbeats(heartbeatFrame(40), eventFrame(41, "x", false)))}
+		seen, _, err := runWatch(t, net, WatchOptions{Since: new(uint64(7))}, 1, "a:1")
+		if err != nil || fmt.Sprint(seen, requests) != "[41 x] [a:1 since=7 a:1 since=40]" {
+			t.Errorf("the watch yielded %v with the requests %v (error %v), want event 41 after resuming from 40", seen, requests, err)
 		}
 	})
 }
 
-// A watch with an end comes to it by an event, by a heartbeat when there is none, or at
-// once, and not in the middle of an entry.
-func TestAPI_Watch_Until(t *testing.T) {
+// A watch with Until ends when an event or a heartbeat reaches that index, or immediately if Since has
+// already reached it. The watch never ends in the middle of a log entry.
+func TestAPI_Watch_EndsAtUntil(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, tt := range []struct {
 			since, until uint64
@@ -143,9 +144,9 @@ func TestAPI_Watch_Until(t *testing.T) {
 			{10, 10, "[]"},
 			{10, 9, "[]"},
 		} {
-			var asked, seen []string
-			net := network{"a:1": streams(&asked, saysAndGoesOn(beat(10), on(11, "granted", false),
-				on(12, "released", true), on(12, "granted", false), beat(13), on(16, "renewed", false), on(17, "renewed", false)))}
+			var requests, seen []string
+			net := network{"a:1": streams(&requests, sendsThenHeartbeats(heartbeatFrame(10), eventFrame(11, "granted", false),
+				eventFrame(12, "released", true), eventFrame(12, "granted", false), heartbeatFrame(13), eventFrame(16, "renewed", false), eventFrame(17, "renewed", false)))}
 			c := net.client(t, Config{Servers: []string{"a:1"}})
 			for ev, err := range c.Watch(t.Context(), WatchOptions{Since: &tt.since, Until: &tt.until}) {
 				if err != nil {
@@ -153,39 +154,39 @@ func TestAPI_Watch_Until(t *testing.T) {
 				}
 				seen = append(seen, fmt.Sprintf("%d %s", ev.Index, ev.Kind))
 			}
-			if fmt.Sprint(seen) != tt.want || len(asked) > 1 {
-				t.Errorf("until %d: seen %v, asked %v; want %s", tt.until, seen, asked, tt.want)
+			if fmt.Sprint(seen) != tt.want || len(requests) > 1 {
+				t.Errorf("until %d: the watch yielded %v with the requests %v, want %s and at most one request", tt.until, seen, requests, tt.want)
 			}
 		}
 	})
 }
 
-// A server that hangs is left after 3 s; one that is not there at once.
-func TestAPI_Watch_SilentServer(t *testing.T) {
+// A watch leaves a silent server after 3 s, and skips a server that refuses connections immediately.
+func TestAPI_Watch_LeavesASilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var asked []string
+		var requests []string
 		net := network{
-			"a:1": streams(&asked, saysAndHangs(beat(10))),
+			"a:1": streams(&requests, sendsThenHangs(heartbeatFrame(10))),
 			"b:2": refuse,
 			"c:3": hang,
-			"d:4": streams(&asked, saysAndGoesOn(beat(10), on(11, "x", false))),
+			"d:4": streams(&requests, sendsThenHeartbeats(heartbeatFrame(10), eventFrame(11, "x", false))),
 		}
 		began := time.Now()
-		seen, moves, err := watching(t, net, WatchOptions{}, 1, "a:1", "b:2", "c:3", "d:4")
+		seen, moves, err := runWatch(t, net, WatchOptions{}, 1, "a:1", "b:2", "c:3", "d:4")
 		if err != nil || len(seen) != 1 || time.Since(began) != 2*heartbeatTimeout {
-			t.Errorf("seen %v after %v, %v; want one event after %v", seen, time.Since(began), err, 2*heartbeatTimeout)
+			t.Errorf("the watch yielded %v after %v (error %v), want one event after %v", seen, time.Since(began), err, 2*heartbeatTimeout)
 		}
 		if want := "[d:4: unreachable: a:1: no heartbeat for 3s]"; fmt.Sprint(moves) != want {
-			t.Errorf("moves %v, want %s", moves, want)
+			t.Errorf("the watch moved to %v, want %s", moves, want)
 		}
 	})
 }
 
-// A loop that takes its time is not mistaken for a silent server.
-func TestAPI_Watch_SlowLoop(t *testing.T) {
+// Time that the caller spends in the body of its loop does not count as silence of the server.
+func TestAPI_Watch_SlowCallerKeepsItsStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var asked []string
-		net := network{"a:1": streams(&asked, saysAndGoesOn(beat(10), on(11, "x", false), on(12, "x", false), on(13, "x", false)))}
+		var requests []string
+		net := network{"a:1": streams(&requests, sendsThenHeartbeats(heartbeatFrame(10), eventFrame(11, "x", false), eventFrame(12, "x", false), eventFrame(13, "x", false)))}
 		c := net.client(t, Config{Servers: []string{"a:1"}})
 		n := 0
 		for _, err := range c.Watch(t.Context(), WatchOptions{}) {
@@ -197,95 +198,95 @@ func TestAPI_Watch_SlowLoop(t *testing.T) {
 				break
 			}
 		}
-		if len(asked) != 1 {
-			t.Errorf("asked %v, want once", asked)
+		if len(requests) != 1 {
+			t.Errorf("the requests were %v, want only one", requests)
 		}
 	})
 }
 
-// A server that has known no leader for a while may be cut off from the others,
-// and is left if there are any.
-func TestAPI_Watch_LeaderlessServer(t *testing.T) {
+// A server that has known no leader for a while may be partitioned from the others, so the watch moves
+// to another server.
+func TestAPI_Watch_LeavesALeaderlessServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var asked []string
-		alone := strings.Replace(beat(10), `{"id":"n1","address":"h:1"}`, "null", 1)
+		var requests []string
+		alone := strings.Replace(heartbeatFrame(10), `{"id":"n1","address":"h:1"}`, "null", 1)
 		net := network{
-			"a:1": streams(&asked, func(r *http.Request, w *io.PipeWriter) {
+			"a:1": streams(&requests, func(r *http.Request, w *io.PipeWriter) {
 				for again := true; again; again = sleep(r.Context(), time.Second) {
 					_, _ = io.WriteString(w, alone)
 				}
 			}),
-			"b:2": streams(&asked, saysAndGoesOn(beat(10), on(11, "x", false))),
+			"b:2": streams(&requests, sendsThenHeartbeats(heartbeatFrame(10), eventFrame(11, "x", false))),
 		}
 		began := time.Now()
-		seen, _, err := watching(t, net, WatchOptions{}, 1, "a:1", "b:2")
+		seen, _, err := runWatch(t, net, WatchOptions{}, 1, "a:1", "b:2")
 		if err != nil || len(seen) != 1 || time.Since(began) != leaderTimeout {
-			t.Errorf("seen %v after %v, %v", seen, time.Since(began), err)
+			t.Errorf("the watch yielded %v after %v (error %v), want one event after %v", seen, time.Since(began), err, leaderTimeout)
 		}
 	})
 }
 
-// What one server no longer keeps another may; only when none of those that
-// answer does is it an error, with the index.
-func TestAPI_Watch_Compacted(t *testing.T) {
+// If one server has compacted the events, another server may still have them. The watch fails with
+// ErrCompacted and the server's index only if no reachable server has the events.
+func TestAPI_Watch_FailsOnlyIfAllServersHaveCompacted(t *testing.T) {
 	gone := `{"status":410,"code":"compacted","detail":"why","index":500}`
 	for _, elsewhere := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			var asked []string
+			var requests []string
 			net := network{
-				"a:1": streams(&asked, says(beat(10), on(11, "x", false), "event: compacted\ndata: "+gone+"\n\n")),
+				"a:1": streams(&requests, sends(heartbeatFrame(10), eventFrame(11, "x", false), "event: compacted\ndata: "+gone+"\n\n")),
 				"b:2": respond(410, gone),
 				"c:3": refuse,
 			}
 			if elsewhere {
-				net["c:3"] = streams(&asked, saysAndGoesOn(beat(11), on(12, "x", false)))
+				net["c:3"] = streams(&requests, sendsThenHeartbeats(heartbeatFrame(11), eventFrame(12, "x", false)))
 			}
-			seen, _, err := watching(t, net, WatchOptions{}, 2, "a:1", "b:2", "c:3")
+			seen, _, err := runWatch(t, net, WatchOptions{}, 2, "a:1", "b:2", "c:3")
 			if elsewhere {
 				if err != nil || fmt.Sprint(seen) != "[11 x 12 x]" {
-					t.Errorf("seen %v, %v", seen, err)
+					t.Errorf("the watch yielded %v (error %v), want the events 11 and 12", seen, err)
 				}
 				return
 			}
 			var e *Error
 			if !errors.Is(err, ErrCompacted) || !errors.As(err, &e) || e.Index != 500 || e.Code != "compacted" || len(seen) != 1 {
-				t.Errorf("seen %v, %v; want compacted at 500", seen, err)
+				t.Errorf("the watch yielded %v and %v, want one event and ErrCompacted at index 500", seen, err)
 			}
 		})
 	}
 }
 
-// Without a server the watch gives up as a call does, and says what is wrong with
-// each; a definite refusal ends it at once; a cancelled context too.
-func TestAPI_Watch_Ends(t *testing.T) {
+// If no server is available, a watch fails at the timeout like any other call, and the error gives the
+// reason. A definite refusal or a cancelled context ends the watch immediately.
+func TestAPI_Watch_EndsOnTimeoutRefusalOrCancellation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		_, _, err := watching(t, network{"a:1": refuse, "b:2": respond(503, `{"code":"no_quorum"}`)}, WatchOptions{}, 1, "a:1", "b:2")
+		_, _, err := runWatch(t, network{"a:1": refuse, "b:2": respond(503, `{"code":"no_quorum"}`)}, WatchOptions{}, 1, "a:1", "b:2")
 		if took := time.Since(began); !errors.Is(err, ErrUnavailable) || took < 10*time.Second || took > 11*time.Second {
-			t.Errorf("after %v: %v", took, err)
+			t.Errorf("the watch ended after %v with %v, want ErrUnavailable after 10s", took, err)
 		}
-		_, _, err = watching(t, network{"a:1": refuse}, WatchOptions{}, 1, "a:1")
+		_, _, err = runWatch(t, network{"a:1": refuse}, WatchOptions{}, 1, "a:1")
 		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "a:1: connection refused") {
-			t.Errorf("nobody there: %v", err)
+			t.Errorf("without a server, the watch ended with %v; want ErrUnavailable with the reason", err)
 		}
 		began = time.Now()
 		for body, want := range map[string]string{
 			`{"code":"invalid_argument","detail":"prefix is bad"}`: "invalid_argument: prefix is bad",
 			`<html>`: "unexpected: a:1: responded with 400 Bad Request: <html>",
 		} {
-			if _, _, err = watching(t, network{"a:1": respond(400, body)}, WatchOptions{}, 1, "a:1"); err.Error() != want {
+			if _, _, err = runWatch(t, network{"a:1": respond(400, body)}, WatchOptions{}, 1, "a:1"); err.Error() != want {
 				t.Errorf("got %v, want %s", err, want)
 			}
 		}
-		if _, _, err = watching(t, network{"a:1": respond(200, "{}")}, WatchOptions{}, 1, "a:1"); !strings.Contains(err.Error(), "the content type is not text/event-stream") {
-			t.Errorf("no stream: %v", err)
+		if _, _, err = runWatch(t, network{"a:1": respond(200, "{}")}, WatchOptions{}, 1, "a:1"); !strings.Contains(err.Error(), "the content type is not text/event-stream") {
+			t.Errorf("after a JSON response, the watch ended with %v; want an error about the content type", err)
 		}
 		if took := time.Since(began); took != 0 {
-			t.Errorf("definite answers took %v", took)
+			t.Errorf("the definite refusals took %v, want no retries", took)
 		}
 
-		var asked []string
-		for _, server := range []func(*http.Request) (*http.Response, error){hang, refuse, streams(&asked, saysAndGoesOn(beat(10)))} {
+		var requests []string
+		for _, server := range []func(*http.Request) (*http.Response, error){hang, refuse, streams(&requests, sendsThenHeartbeats(heartbeatFrame(10)))} {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			cause := errors.New("enough")
 			time.AfterFunc(1500*time.Millisecond, func() { cancel(cause) })
@@ -294,33 +295,35 @@ func TestAPI_Watch_Ends(t *testing.T) {
 			for _, err = range c.Watch(ctx, WatchOptions{}) {
 			}
 			if took := time.Since(began); !errors.Is(err, cause) || took != 1500*time.Millisecond {
-				t.Errorf("cancelled: %v after %v", err, took)
+				t.Errorf("the cancelled watch ended with %v after %v, want the cause after 1.5s", err, took)
 			}
 		}
 	})
 }
 
-// A server that sends nonsense is named, and what it sends is not made up for.
-func TestAPI_Watch_Nonsense(t *testing.T) {
+// A malformed stream ends the watch with the code "unexpected", and the watch yields none of its
+// events.
+func TestAPI_Watch_RejectsAMalformedStream(t *testing.T) {
 	for _, text := range []string{
-		on(11, "x", false), // before the first heartbeat
+		eventFrame(11, "x", false), // before the first heartbeat
 		"event: heartbeat\ndata: nonsense\n\n",
-		beat(10) + "id: 11\nevent: x\ndata: [\n\n",
-		beat(10) + on(11, "x", true) + on(12, "x", false),
+		heartbeatFrame(10) + "id: 11\nevent: x\ndata: [\n\n",
+		heartbeatFrame(10) + eventFrame(11, "x", true) + eventFrame(12, "x", false),
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var asked []string
-			seen, _, err := watching(t, network{"a:1": streams(&asked, says(text))}, WatchOptions{}, 1, "a:1")
+			var requests []string
+			seen, _, err := runWatch(t, network{"a:1": streams(&requests, sends(text))}, WatchOptions{}, 1, "a:1")
 			var e *Error
 			if !errors.As(err, &e) || e.Code != codeUnexpected || len(seen) != 0 {
-				t.Errorf("%q: seen %v, %v", text, seen, err)
+				t.Errorf("stream %q: the watch yielded %v and %v, want no events and the code unexpected", text, seen, err)
 			}
 		})
 	}
 }
 
-// Frames come in the forms that the standard allows.
-func TestFrames(t *testing.T) {
+// The reader accepts the syntax of server-sent events, including comments, CRLF and data on several
+// lines. It rejects a truncated frame and an overlong line.
+func TestFrameReader_ParsesServerSentEvents(t *testing.T) {
 	f := newFrameReader(strings.NewReader(": comment\n\n\n\nid:1\r\nevent: a\r\nretry: 5\r\ndata: x\r\ndata:y\r\n\r\ndata: cut"))
 	var got []string
 	for {
@@ -335,35 +338,35 @@ func TestFrames(t *testing.T) {
 		t.Errorf("got %q, want %q", fmt.Sprint(got), want)
 	}
 	if _, err := newFrameReader(strings.NewReader("data: " + strings.Repeat("x", maxFrameLine))).next(); err == nil || errors.Is(err, io.EOF) {
-		t.Errorf("a line without end: %v", err)
+		t.Errorf("an overlong line returned %v, want an error other than EOF", err)
 	}
 }
 
-// Something else that has the address of one server by now does not end a watch, or an
-// observer: the next server is asked. Only if all are like that there is nothing to watch.
-func TestAPI_Watch_StrangerAmongServers(t *testing.T) {
+// If an unrelated service has taken over the address of one server, a watch continues at the next
+// server. It fails only if all addresses lead to such services.
+func TestAPI_Watch_SkipsAnUnrelatedService(t *testing.T) {
 	for _, status := range []int{200, 401, 404, 500} {
 		synctest.Test(t, func(t *testing.T) {
-			var asked []string
+			var requests []string
 			other := respond(status, "<html>another service</html>")
-			n := network{"a:1": other, "b:2": streams(&asked, saysAndGoesOn(beat(10), on(11, "granted", false))), "c:3": other}
-			if seen, _, err := watching(t, n, WatchOptions{}, 1, "a:1", "b:2"); err != nil || len(seen) != 1 {
-				t.Errorf("%d: seen %v, asked %v, %v", status, seen, asked, err)
+			n := network{"a:1": other, "b:2": streams(&requests, sendsThenHeartbeats(heartbeatFrame(10), eventFrame(11, "granted", false))), "c:3": other}
+			if seen, _, err := runWatch(t, n, WatchOptions{}, 1, "a:1", "b:2"); err != nil || len(seen) != 1 {
+				t.Errorf("status %d: the watch yielded %v with the requests %v (error %v), want one event", status, seen, requests, err)
 			}
 			begun := time.Now()
-			if _, _, err := watching(t, n, WatchOptions{}, 1, "a:1", "c:3"); err == nil || time.Since(begun) != 0 {
-				t.Errorf("%d: nobody but strangers: %v after %v", status, err, time.Since(begun))
+			if _, _, err := runWatch(t, n, WatchOptions{}, 1, "a:1", "c:3"); err == nil || time.Since(begun) != 0 {
+				t.Errorf("status %d: with only unrelated services, the watch ended with %v after %v; want an immediate error", status, err, time.Since(begun))
 			}
 		})
 	}
 }
 
-func TestClient_Observe_StrangerAmongServers(t *testing.T) {
+func TestClient_Observe_SkipsAnUnrelatedService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		var asked []string
-		events := streams(&asked, saysAndGoesOn(beat(10)))
-		c := holding(t, map[string]endpoint{"a:1": respond(404, "<html>"), "b:2": func(r *http.Request) (*http.Response, error) {
+		var requests []string
+		events := streams(&requests, sendsThenHeartbeats(heartbeatFrame(10)))
+		c := clientOf(t, map[string]endpoint{"a:1": respond(404, "<html>"), "b:2": func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/v1/events" {
 				return events(r)
 			}
@@ -374,70 +377,70 @@ func TestClient_Observe_StrangerAmongServers(t *testing.T) {
 		defer cancel()
 		for _, err := range c.Observe(ctx, "x") {
 			if err != nil && ctx.Err() == nil {
-				t.Errorf("ended by %v", err)
+				t.Errorf("Observe yielded the error %v", err)
 			}
 		}
 	})
 }
 
-// Events that one server no longer keeps are no loss if another one does.
+// Server a has compacted the first events, so the watch reads them from server b. When that stream
+// ends, the watch can continue at server a.
 func TestAPI_Watch_CompactedAtOneServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var asked []string
+		var requests []string
 		since, calls := uint64(5), 0
-		later := streams(&asked, saysAndGoesOn(beat(11), on(12, "y", false)))
+		later := streams(&requests, sendsThenHeartbeats(heartbeatFrame(11), eventFrame(12, "y", false)))
 		a := func(r *http.Request) (*http.Response, error) {
 			if calls++; calls == 1 {
 				return respond(410, `{"code":"compacted","status":410,"index":9}`)(r)
 			}
 			return later(r)
 		}
-		b := streams(&asked, says(beat(5), on(11, "x", false)))
-		if seen, _, err := watching(t, network{"a:1": a, "b:2": b}, WatchOptions{Since: &since}, 2, "a:1", "b:2"); err != nil {
-			t.Errorf("seen %v, %v", seen, err)
+		b := streams(&requests, sends(heartbeatFrame(5), eventFrame(11, "x", false)))
+		if seen, _, err := runWatch(t, network{"a:1": a, "b:2": b}, WatchOptions{Since: &since}, 2, "a:1", "b:2"); err != nil {
+			t.Errorf("the watch yielded %v and the error %v, want two events", seen, err)
 		}
 	})
 }
 
-// beatOf is a heartbeat of a node of that cluster.
-func beatOf(cluster string, since uint64) string {
+// heartbeatFrameOf returns a heartbeat from a node of the given cluster.
+func heartbeatFrameOf(cluster string, since uint64) string {
 	return fmt.Sprintf(":\rid: %d\nevent: heartbeat\ndata: {\"index\":%d,\"since\":%d,\"term\":1,\"leader\":{\"id\":\"n1\",\"address\":\"h:1\"},\"node\":\"n1\",\"cluster_id\":%q}\n\n", since, since, since, cluster)
 }
 
-// After the cluster was created anew its indexes count from the beginning. A watch from now
-// on goes on there; one from a given index ends, for what was read at that index is gone.
-func TestAPI_Watch_ClusterCreatedAnew(t *testing.T) {
+// Indexes start again in a recreated cluster. A watch without Since continues in the new cluster. A
+// watch with Since fails with ErrCompacted, because its index refers to the old cluster.
+func TestAPI_Watch_RecreatedCluster_ContinuesOnlyWithoutSince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var asked []string
+		var requests []string
 		node := func() endpoint {
-			return streams(&asked, says(beatOf("c1", 500), on(501, "x", false)), saysAndGoesOn(beatOf("c2", 0), on(3, "y", false)))
+			return streams(&requests, sends(heartbeatFrameOf("c1", 500), eventFrame(501, "x", false)), sendsThenHeartbeats(heartbeatFrameOf("c2", 0), eventFrame(3, "y", false)))
 		}
 		n := network{"a:1": node()}
-		seen, moves, err := watching(t, n, WatchOptions{}, 2, "a:1")
+		seen, moves, err := runWatch(t, n, WatchOptions{}, 2, "a:1")
 		if !slices.Equal(seen, []string{"501 x", "3 y"}) || err != nil {
-			t.Errorf("seen %v, moved %v, asked %v, %v", seen, moves, asked, err)
+			t.Errorf("the watch yielded %v with the moves %v and the requests %v (error %v), want the events 501 and 3", seen, moves, requests, err)
 		}
 		since := uint64(500)
-		if seen, _, err := watching(t, network{"a:1": node()}, WatchOptions{Since: &since}, 2, "a:1"); !errors.Is(err, ErrCompacted) {
-			t.Errorf("from an index: seen %v, %v", seen, err)
+		if seen, _, err := runWatch(t, network{"a:1": node()}, WatchOptions{Since: &since}, 2, "a:1"); !errors.Is(err, ErrCompacted) {
+			t.Errorf("the watch with Since yielded %v and %v, want ErrCompacted", seen, err)
 		}
 	})
 }
 
-// An observer then reads afresh who has the lease.
-func TestClient_Observe_ClusterCreatedAnew(t *testing.T) {
+func TestClient_Observe_RecreatedCluster_ReadsTheLeaseAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var running atomic.Pointer[grants] // the cluster that there is
+		var running atomic.Pointer[grants] // the current cluster
 		running.Store(grantsOf("c1"))
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			g := running.Load()
 			if r.URL.Path != "/v1/events" {
-				return of(g.cluster, g.RoundTrip)(r)
+				return inCluster(g.cluster, g.RoundTrip)(r)
 			}
-			var asked []string
-			return of(g.cluster, streams(&asked, func(r *http.Request, w *io.PipeWriter) {
+			var requests []string
+			return inCluster(g.cluster, streams(&requests, func(r *http.Request, w *io.PipeWriter) {
 				for running.Load() == g && sleep(r.Context(), time.Second) {
-					_, _ = io.WriteString(w, beatOf(g.cluster, 500))
+					_, _ = io.WriteString(w, heartbeatFrameOf(g.cluster, 500))
 				}
 			}))(r)
 		}}, "a:1")
@@ -455,7 +458,7 @@ func TestClient_Observe_ClusterCreatedAnew(t *testing.T) {
 			}
 		}
 		if !slices.Equal(seen, []string{"h", ""}) {
-			t.Errorf("seen %q, want the holder and then nobody", seen)
+			t.Errorf("Observe yielded %q, want the holder and then a free lease", seen)
 		}
 	})
 }
