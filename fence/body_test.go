@@ -15,10 +15,9 @@ import (
 	"leasehold/fence"
 )
 
-// TestMiddleware_PausedClient ensures that a client that was paused in the middle of
-// its body does not keep a newer holder from writing, and that the connection of
-// one that was overtaken can be used again.
-func TestMiddleware_PausedClient(t *testing.T) {
+// A client that is paused in the middle of its request body does not block a newer holder. The newer
+// token overtakes the paused request: its read of the body fails, and its context ends with ErrStale.
+func TestMiddleware_PausedClientDoesNotBlockANewerHolder(t *testing.T) {
 	entered := make(chan struct{}, 1)
 	overtaken := make(chan error, 1)
 	server := httptest.NewServer(wrap(t, fence.DefaultConfig(), func(w http.ResponseWriter, r *http.Request) {
@@ -49,18 +48,17 @@ func TestMiddleware_PausedClient(t *testing.T) {
 		resp.Body.Close()
 		<-entered
 		if resp.StatusCode != http.StatusOK { // a request that waits for the paused client gets 503
-			t.Errorf("token %s: status %d", token, resp.StatusCode)
+			t.Errorf("the request with token %s got status %d, want 200", token, resp.StatusCode)
 		}
 	}
 	if err := <-overtaken; !errors.Is(err, fence.ErrStale) {
-		t.Errorf("the paused one was told %v, want ErrStale", err)
+		t.Errorf("the context of the paused request has the cause %v, want ErrStale", err)
 	}
 }
 
-// TestMiddleware_Overtaken_SameConnection ensures that a connection on which a
-// request was overtaken serves the next ones, and that their contexts are sound, however
-// much of its body the overtaken one had read.
-func TestMiddleware_Overtaken_SameConnection(t *testing.T) {
+// After a newer token has overtaken a request, the connection can serve further requests, and their
+// contexts are not cancelled. It does not matter how much of the body the overtaken handler had read.
+func TestMiddleware_Overtaken_KeepsTheConnectionUsable(t *testing.T) {
 	for name, read := range map[string]func(io.ReadCloser){
 		"all":     func(b io.ReadCloser) { _, _ = io.Copy(io.Discard, b) },
 		"nothing": func(io.ReadCloser) {},
@@ -83,7 +81,7 @@ func sameConnection(t *testing.T, read func(io.ReadCloser), framing string) {
 			entered <- struct{}{}
 			<-r.Context().Done()
 			if _, err := io.Copy(io.Discard, r.Body); err != nil && !errors.Is(err, fence.ErrStale) && !errors.Is(err, http.ErrBodyReadAfterClose) {
-				t.Errorf("reading on: %v, want ErrStale", err)
+				t.Errorf("reading the rest of the body returned %v, want ErrStale", err)
 			}
 		} else if err := r.Context().Err(); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -95,7 +93,7 @@ func sameConnection(t *testing.T, read func(io.ReadCloser), framing string) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	answers := bufio.NewReader(conn)
+	responses := bufio.NewReader(conn)
 	for _, header := range []string{"Fencing-Token: 33\r\n", "Fencing-Token: 34\r\n", ""} {
 		fmt.Fprintf(conn, "PUT /doc HTTP/1.1\r\nHost: x\r\n%s%s", header, framing)
 		if strings.Contains(header, "33") {
@@ -104,21 +102,21 @@ func sameConnection(t *testing.T, read func(io.ReadCloser), framing string) {
 				t.Fatal(err)
 			}
 		}
-		resp, err := http.ReadResponse(answers, nil)
+		resp, err := http.ReadResponse(responses, nil)
 		if err != nil {
-			t.Fatalf("%q: %v", header, err)
+			t.Fatalf("reading the response to the request with %q: %v", header, err)
 		}
 		text, err := io.ReadAll(resp.Body)
 		if resp.StatusCode != http.StatusOK || err != nil {
-			t.Errorf("%q: %d %s, %v", header, resp.StatusCode, text, err)
+			t.Errorf("the request with %q got %d %s (error %v), want 200", header, resp.StatusCode, text, err)
 		}
 	}
 }
 
-// TestMiddleware_Overtaken_WhileItAnswers ensures that the connection of an overtaken request
-// is not used again if the server has read its body by itself: it does so when a handler
-// answers without reading, and then takes the deadline for the end of the client.
-func TestMiddleware_Overtaken_WhileItAnswers(t *testing.T) {
+// If a handler responds without reading the body, net/http reads the body itself. When a newer token
+// then overtakes the request, net/http mistakes the middleware's read deadline for a disconnect. That
+// connection must not be reused, because its next request would have a cancelled context.
+func TestMiddleware_OvertakenWhileResponding_DoesNotAffectTheNextRequest(t *testing.T) {
 	entered := make(chan struct{}, 1)
 	config := fence.DefaultConfig()
 	server := httptest.NewServer(wrap(t, config, func(w http.ResponseWriter, r *http.Request) {
@@ -152,8 +150,8 @@ func TestMiddleware_Overtaken_WhileItAnswers(t *testing.T) {
 			}
 		}
 		text, err := io.ReadAll(resp.Body)
-		if resp.StatusCode != http.StatusOK || err != nil && token != "33" { // that one may be cut off
-			t.Errorf("token %s: %d %s, %v", token, resp.StatusCode, text, err)
+		if resp.StatusCode != http.StatusOK || err != nil && token != "33" { // the overtaken response may be truncated
+			t.Errorf("the request with token %s got %d %s (error %v), want 200", token, resp.StatusCode, text, err)
 		}
 		resp.Body.Close()
 	}

@@ -7,7 +7,7 @@ import (
 	"leasehold/fence"
 )
 
-// TestErrors_Texts ensures that the refusals say what the reader of a log needs.
+// The messages name the resource, and the tokens or clusters that conflict.
 func TestErrors_Texts(t *testing.T) {
 	for want, err := range map[string]error{
 		`stale token: "a" has already seen token 9, which is higher than 8`:                          &fence.StaleError{Resource: "a", Token: 8, Highest: 9},
@@ -19,6 +19,6 @@ func TestErrors_Texts(t *testing.T) {
 		}
 	}
 	if err := error(&fence.ClusterError{}); !errors.Is(err, fence.ErrCluster) || errors.Is(err, fence.ErrStale) {
-		t.Error("a ClusterError is ErrCluster, and nothing else")
+		t.Error("a ClusterError must match ErrCluster and must not match ErrStale")
 	}
 }

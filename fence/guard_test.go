@@ -14,19 +14,19 @@ import (
 	"leasehold/fence"
 )
 
-// TestGuard_Check ensures that a token is admitted exactly if it is no lower than
-// all before it for the same resource, and that a refusal says both numbers.
-func TestGuard_Check(t *testing.T) {
+// Check accepts a token if and only if it is at least as high as all earlier tokens for the same
+// resource. A refusal contains the token and the highest token.
+func TestGuard_Check_RefusesLowerTokens(t *testing.T) {
 	var g fence.Guard
 	for _, step := range []struct {
 		resource string
 		token    uint64
-		highest  uint64 // that refuses it, 0: admitted
+		highest  uint64 // the highest token in the refusal, or 0 if the token is accepted
 	}{
 		{"a", 5, 0},
 		{"a", 5, 0},
 		{"a", 4, 5},
-		{"b", 4, 0}, // resources do not know of each other
+		{"b", 4, 0}, // resources are independent
 		{"a", 1 << 63, 0},
 		{"a", 6, 1 << 63},
 		{"a", 1<<64 - 1, 0},
@@ -51,20 +51,18 @@ func TestGuard_Check(t *testing.T) {
 	}
 }
 
-// TestGuard_Check_Zero ensures that 0, the value of a token that nobody set, is
-// refused and leaves no trace.
-func TestGuard_Check_Zero(t *testing.T) {
+// 0 is the value of a token that was never set, so Check and Do refuse it.
+func TestGuard_RefusesTokenZero(t *testing.T) {
 	var g fence.Guard
 	if err := g.Check("a", 0); !errors.Is(err, fence.ErrToken) {
 		t.Errorf("Check of 0 = %v, want ErrToken", err)
 	}
-	if err := g.Do(t.Context(), "a", 0, func(context.Context) error { t.Error("ran"); return nil }); !errors.Is(err, fence.ErrToken) {
+	if err := g.Do(t.Context(), "a", 0, func(context.Context) error { t.Error("the write ran"); return nil }); !errors.Is(err, fence.ErrToken) {
 		t.Errorf("Do of 0 = %v, want ErrToken", err)
 	}
 }
 
-// TestGuard_MaxResources ensures that a full guard refuses new resources and
-// keeps what it knows.
+// A full guard refuses new resources, and still protects the resources that it knows.
 func TestGuard_MaxResources(t *testing.T) {
 	g := fence.Guard{MaxResources: 2}
 	for _, resource := range []string{"a", "b"} {
@@ -76,23 +74,22 @@ func TestGuard_MaxResources(t *testing.T) {
 		t.Errorf("a third resource: %v, want ErrFull", err)
 	}
 	if err := g.Check("a", 6); !errors.Is(err, fence.ErrStale) {
-		t.Errorf("an old token for a known one: %v, want ErrStale", err)
+		t.Errorf("an old token for a known resource: %v, want ErrStale", err)
 	}
 	if !g.Forget("b") {
-		t.Error("Forget = false with nothing under way")
+		t.Error("Forget = false although no write is in progress")
 	}
 	if err := g.Check("c", 9); err != nil {
-		t.Errorf("after Forget made room: %v", err)
+		t.Errorf("Check after Forget has made room = %v, want nil", err)
 	}
 }
 
-// TestGuard_Forget ensures that a resource is not forgotten under a write, and
-// that what was forgotten takes any token.
+// Forget fails while a write to the resource is in progress. A forgotten resource accepts any token.
 func TestGuard_Forget(t *testing.T) {
 	var g fence.Guard
 	err := g.Do(t.Context(), "a", 7, func(context.Context) error {
 		if g.Forget("a") {
-			t.Error("Forget = true while a write is under way")
+			t.Error("Forget = true while a write is in progress")
 		}
 		return nil
 	})
@@ -100,16 +97,16 @@ func TestGuard_Forget(t *testing.T) {
 		t.Fatalf("Do = %v, Highest = %d, want nil and 7", err, g.Highest("a"))
 	}
 	if !g.Forget("a") || g.Highest("a") != 0 {
-		t.Errorf("the resource is still known: %d", g.Highest("a"))
+		t.Errorf("after Forget, the highest token is %d; want the resource to be forgotten", g.Highest("a"))
 	}
 	if err := g.Check("a", 1); err != nil {
 		t.Errorf("Check of an old token after Forget = %v, want nil", err)
 	}
 }
 
-// TestGuard_Do_NewerWaits plays the race that check-then-write loses: the older
-// write is paused between its check and its end. The newer one must not overtake
-// it, and no further old one may begin.
+// This is the race that breaks a separate check and write: the older write is paused after its check.
+// With Do, the newer write waits until the older write has finished, and no further write with the
+// older token can begin.
 func TestGuard_Do_NewerWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g fence.Guard
@@ -132,24 +129,23 @@ func TestGuard_Do_NewerWaits(t *testing.T) {
 		})
 		synctest.Wait() // 34 waits
 		if len(wrote) > 0 {
-			t.Errorf("written while 33 is paused: %v", wrote)
+			t.Errorf("the tokens %v have written while 33 is paused, want none", wrote)
 		}
 		if err := g.Do(t.Context(), "a", 33, write(33)); !errors.Is(err, fence.ErrStale) {
 			t.Errorf("another 33 while 34 waits: %v, want ErrStale", err)
 		}
 		if err := g.Do(t.Context(), "b", 1, write(1)); err != nil {
-			t.Errorf("another resource meanwhile: %v", err)
+			t.Errorf("a write to another resource returned %v, want nil", err)
 		}
 		close(resume)
 		all.Wait()
 		if want := []uint64{1, 33, 34}; !slices.Equal(wrote, want) {
-			t.Errorf("written %v, want %v", wrote, want)
+			t.Errorf("the order of the writes is %v, want %v", wrote, want)
 		}
 	})
 }
 
-// TestGuard_Do_OvertakenWhileWaiting ensures that one that waits is refused if a
-// newer one comes in the meantime, and that the newest of all gets its turn.
+// A waiting write is refused if a newer token arrives in the meantime, and the newest write then runs.
 func TestGuard_Do_OvertakenWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g fence.Guard
@@ -170,14 +166,13 @@ func TestGuard_Do_OvertakenWhileWaiting(t *testing.T) {
 		close(resume)
 		all.Wait()
 		if errs[0] != nil || !errors.Is(errs[1], fence.ErrStale) || errs[2] != nil {
-			t.Errorf("the paused one, the overtaken, the newest: %v; want nil, stale, nil", errs)
+			t.Errorf("the paused, the waiting and the newest write returned %v; want nil, ErrStale, nil", errs)
 		}
 	})
 }
 
-// TestGuard_Do_SameToken ensures that the writes of one holder do not wait for
-// each other.
-func TestGuard_Do_SameToken(t *testing.T) {
+// Writes with the same token do not wait for each other.
+func TestGuard_Do_SameTokenDoesNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g fence.Guard
 		resume := make(chan struct{})
@@ -186,16 +181,16 @@ func TestGuard_Do_SameToken(t *testing.T) {
 		synctest.Wait()
 		ran := false
 		if err := g.Do(t.Context(), "a", 5, func(context.Context) error { ran = true; return nil }); err != nil || !ran {
-			t.Errorf("beside one with the same token: ran = %v, %v", ran, err)
+			t.Errorf("a second write with the same token ran: %v, and returned %v; want true and nil", ran, err)
 		}
 		close(resume)
 		all.Wait()
 	})
 }
 
-// TestGuard_Do_WaitEnds ensures that a wait ends with its context and says why,
-// that the write is not begun then, and that the mark stays raised.
-func TestGuard_Do_WaitEnds(t *testing.T) {
+// If the context ends while a write waits, Do returns ErrBusy without running the write. The guard
+// still remembers the higher token.
+func TestGuard_Do_WaitEndsWithTheContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g fence.Guard
 		resume := make(chan struct{})
@@ -204,7 +199,7 @@ func TestGuard_Do_WaitEnds(t *testing.T) {
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		err := g.Do(ctx, "a", 6, func(context.Context) error { t.Error("begun"); return nil })
+		err := g.Do(ctx, "a", 6, func(context.Context) error { t.Error("the write ran"); return nil })
 		if !errors.Is(err, fence.ErrBusy) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Do = %v, want ErrBusy and DeadlineExceeded", err)
 		}
@@ -214,14 +209,13 @@ func TestGuard_Do_WaitEnds(t *testing.T) {
 			t.Errorf("Check of the older token = %v, want ErrStale", err)
 		}
 		if err := g.Do(t.Context(), "a", 6, func(context.Context) error { return nil }); err != nil {
-			t.Errorf("again: %v", err)
+			t.Errorf("a retry of the newer write = %v, want nil", err)
 		}
 	})
 }
 
-// TestGuard_Do_Ends ensures that a write that fails or panics is over for those
-// that wait, and that its error comes through.
-func TestGuard_Do_Ends(t *testing.T) {
+// Do returns the error of a write. A write that fails or panics does not block later writes.
+func TestGuard_Do_FailedWriteDoesNotBlock(t *testing.T) {
 	var g fence.Guard
 	failed := errors.New("disk full")
 	if err := g.Do(t.Context(), "a", 1, func(context.Context) error { return failed }); err != failed {
@@ -232,15 +226,15 @@ func TestGuard_Do_Ends(t *testing.T) {
 		_ = g.Do(t.Context(), "a", 2, func(context.Context) error { panic("bug") })
 	}()
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // a wait would end at once
+	cancel() // Do would fail immediately if it had to wait
 	if err := g.Do(ctx, "a", 3, func(context.Context) error { return nil }); err != nil {
-		t.Errorf("after a panic: %v", err)
+		t.Errorf("Do after a panic = %v, want nil", err)
 	}
 }
 
-// TestGuard_Do_Overtaken ensures that a write under way learns of a newer token at
-// once, even of one that is only checked, and one with the same token does not disturb it.
-func TestGuard_Do_Overtaken(t *testing.T) {
+// A newer token immediately cancels the contexts of the writes in progress, even if it is only passed
+// to Check. A write with the same token cancels nothing.
+func TestGuard_Do_NewerTokenCancelsOlderWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g fence.Guard
 		stop := errors.New("stopped")
@@ -267,15 +261,15 @@ func TestGuard_Do_Overtaken(t *testing.T) {
 		}
 		all.Wait()
 		if err := g.Do(t.Context(), "a", 34, func(ctx context.Context) error { return context.Cause(ctx) }); err != nil {
-			t.Errorf("the context of the newest is over: %v", err)
+			t.Errorf("the context of the newest write has ended: %v", err)
 		}
 	})
 }
 
-// TestGuard_Do_Concurrent ensures under many writers that what is written to a
-// resource has rising tokens, though each write is preceded by a pause. The same
-// writers with Check alone are seen to break the rule.
-func TestGuard_Do_Concurrent(t *testing.T) {
+// With many concurrent writers that each pause before writing, the tokens that Do lets through never
+// decrease. The same writers do make stale writes if they use only Check, which shows that the test can
+// fail.
+func TestGuard_Do_PreventsStaleWritesUnderConcurrency(t *testing.T) {
 	if stale := compete(t, func(ctx context.Context, g *fence.Guard, resource string, token uint64, write func() error) error {
 		return g.Do(ctx, resource, token, func(context.Context) error { return write() })
 	}); stale > 0 {
@@ -287,16 +281,16 @@ func TestGuard_Do_Concurrent(t *testing.T) {
 		}
 		return write()
 	}); stale == 0 {
-		t.Error("check-then-write made no stale write, so the test above shows nothing")
+		t.Error("inconclusive: a separate check and write caused no stale write")
 	}
 }
 
-// compete lets 8 writers write with random tokens and counts the writes that come
-// after one with a higher token. Time passes only inside of the bubble.
+// compete runs 8 writers with random tokens in a synctest bubble. It returns the number of writes that
+// followed a write with a higher token.
 func compete(t *testing.T, do func(ctx context.Context, g *fence.Guard, resource string, token uint64, write func() error) error) (stale int) {
 	synctest.Test(t, func(t *testing.T) {
 		var g fence.Guard
-		var mu sync.Mutex // guards the two below
+		var mu sync.Mutex // guards written, accepted and refused
 		written := make(map[string][]uint64)
 		accepted, refused := 0, 0
 		var all sync.WaitGroup
@@ -327,7 +321,7 @@ func compete(t *testing.T, do func(ctx context.Context, g *fence.Guard, resource
 		}
 		all.Wait()
 		if accepted < 100 || refused < 100 {
-			t.Errorf("%d accepted, %d refused: too one-sided to show anything", accepted, refused)
+			t.Errorf("inconclusive: %d writes were accepted and %d refused, want at least 100 of each", accepted, refused)
 		}
 		for _, tokens := range written {
 			highest := uint64(0)

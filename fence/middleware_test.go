@@ -37,15 +37,15 @@ func put(h http.Handler, path string, headers ...string) *httptest.ResponseRecor
 	return w
 }
 
-// echo answers with the token that the middleware has admitted.
+// echo responds with the token that the middleware has accepted.
 func echo(w http.ResponseWriter, r *http.Request) {
 	token, ok := fence.TokenFrom(r.Context())
 	fmt.Fprint(w, token, ok)
 }
 
-// TestMiddleware_Answers ensures the status, code and fields of each refusal, and
-// that the handler sees the token of what passes.
-func TestMiddleware_Answers(t *testing.T) {
+// Each kind of refusal has its own status, code and fields. The handler runs only for an accepted
+// request, and can read its token.
+func TestMiddleware_AcceptsOrRefusesEachRequest(t *testing.T) {
 	c := fence.DefaultConfig()
 	c.Guard.MaxResources = 1
 	if err := c.Guard.Check("doc", 7); err != nil {
@@ -60,7 +60,7 @@ func TestMiddleware_Answers(t *testing.T) {
 		path    string
 		headers []string
 		status  int
-		code    string // of the problem, or the body of a success
+		code    string // the error code, or the body of a successful response
 	}{
 		{"equal", c, "/doc", []string{token, "7"}, 200, "7 true"},
 		{"older", c, "/doc", []string{token, "6"}, 412, "stale_token"},
@@ -81,7 +81,7 @@ func TestMiddleware_Answers(t *testing.T) {
 		{"twice", c, "/doc", []string{token, "7", token, "8"}, 400, "invalid_argument"},
 		{"guard full", c, "/other", []string{token, "7"}, 429, "too_many_resources"},
 		{"no resource", c, "/", []string{token, "7"}, 500, "no_resource"},
-		{"cluster not asked for", c, "/doc", []string{token, "7", cluster, "c9"}, 200, "7 true"},
+		{"cluster not required", c, "/doc", []string{token, "7", cluster, "c9"}, 200, "7 true"},
 		{"pinned", pinned, "/doc", []string{token, "7", cluster, "c1"}, 200, "7 true"},
 		{"pinned, older", pinned, "/doc", []string{token, "6", cluster, "c1"}, 412, "stale_token"},
 		{"pinned, another", pinned, "/doc", []string{token, "9", cluster, "c2"}, 412, "wrong_cluster"},
@@ -104,7 +104,7 @@ func TestMiddleware_Answers(t *testing.T) {
 				return
 			}
 			if got := w.Header().Get("Content-Type"); got != "application/problem+json" {
-				t.Errorf("Content-Type %q", got)
+				t.Errorf("Content-Type is %q, want application/problem+json", got)
 			}
 			var p struct {
 				Type, Title, Code, Detail string
@@ -118,14 +118,14 @@ func TestMiddleware_Answers(t *testing.T) {
 				t.Errorf("problem %s, want code %q", w.Body, test.code)
 			}
 			if (p.HighestToken != 0) != (p.Code == "stale_token") {
-				t.Errorf("highest_token = %d in a %s", p.HighestToken, p.Code)
+				t.Errorf("highest_token = %d with the code %s, want it only with stale_token", p.HighestToken, p.Code)
 			}
 		})
 	}
 }
 
-// TestMiddleware_NewerWaits ensures that a newer request gets to its handler only
-// when that of the older one has returned, even by a panic, and 503 if it does not.
+// A request with a newer token reaches its handler only after the older handler has returned or
+// panicked. If that takes too long, the response is 503.
 func TestMiddleware_NewerWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		resume := make(chan struct{})
@@ -149,16 +149,16 @@ func TestMiddleware_NewerWaits(t *testing.T) {
 		start := time.Now()
 		w := put(h, "/doc", fence.TokenHeader, "34")
 		if w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" || time.Since(start) != 10*time.Second {
-			t.Errorf("behind one that does not end: %d after %v, want 503 with Retry-After, after 10s; %s", w.Code, time.Since(start), w.Body)
+			t.Errorf("a request behind a blocked handler got %d after %v, want 503 with Retry-After after 10s; %s", w.Code, time.Since(start), w.Body)
 		}
 		all.Go(func() {
 			if w := put(h, "/doc", fence.TokenHeader, "34"); w.Code != http.StatusOK {
-				t.Errorf("behind one that ends: %d", w.Code)
+				t.Errorf("a request behind a handler that panics got %d, want 200", w.Code)
 			}
 		})
 		synctest.Wait()
 		if w := put(h, "/doc", fence.TokenHeader, "33"); w.Code != http.StatusPreconditionFailed {
-			t.Errorf("an older one while a newer waits: %d, want 412", w.Code)
+			t.Errorf("an older request got %d while a newer request waits, want 412", w.Code)
 		}
 		close(resume)
 		all.Wait()
@@ -168,9 +168,9 @@ func TestMiddleware_NewerWaits(t *testing.T) {
 	})
 }
 
-// TestMiddleware_OverHTTP ensures the same over real connections, for a client
-// that gives up: its request waits no longer, and its write is not begun.
-func TestMiddleware_OverHTTP(t *testing.T) {
+// A client disconnects while its request waits for an older request. The wait ends, and the handler
+// never runs for that client. This test uses real connections.
+func TestMiddleware_DisconnectEndsTheWait(t *testing.T) {
 	entered, resume := make(chan struct{}), make(chan struct{})
 	written := make(chan string, 10)
 	h := wrap(t, fence.DefaultConfig(), func(_ http.ResponseWriter, r *http.Request) {
@@ -205,18 +205,18 @@ func TestMiddleware_OverHTTP(t *testing.T) {
 	var all sync.WaitGroup
 	all.Go(func() {
 		if status, err := send("1", time.Minute); status != 200 || err != nil {
-			t.Errorf("the older: %d, %v", status, err)
+			t.Errorf("the oldest request got %d (error %v), want 200", status, err)
 		}
 	})
 	<-entered
 	if status, err := send("2", 50*time.Millisecond); err == nil {
-		t.Errorf("a newer one that waits 50 ms got %d while the older one is under way", status)
+		t.Errorf("a newer request got %d while the older request is in progress, want a timeout", status)
 	}
-	<-disconnected // the server has seen the client go, while the older one is still under way
+	<-disconnected // the server has noticed the disconnect while the older request is still in progress
 	close(resume)
 	all.Wait()
 	if status, err := send("3", time.Minute); status != 200 || err != nil {
-		t.Errorf("the newest: %d, %v", status, err)
+		t.Errorf("the newest request got %d (error %v), want 200", status, err)
 	}
 	close(written)
 	var order []string
@@ -224,27 +224,26 @@ func TestMiddleware_OverHTTP(t *testing.T) {
 		order = append(order, token)
 	}
 	if got := strings.Join(order, " "); got != "1 3" {
-		t.Errorf("written %q, want 1 3", got)
+		t.Errorf("the handler ran for the tokens %q, want 1 3", got)
 	}
 }
 
-// TestConfig_Validate ensures that what would fail at the first request is
-// refused at the start.
+// Middleware rejects an incomplete configuration immediately, instead of failing at the first request.
 func TestConfig_Validate(t *testing.T) {
-	whole := fence.DefaultConfig()
-	whole.Resource = func(*http.Request) string { return "a" }
+	complete := fence.DefaultConfig()
+	complete.Resource = func(*http.Request) string { return "a" }
 	for name, change := range map[string]func(*fence.Config){
 		"Guard":    func(c *fence.Config) { c.Guard = nil },
 		"Resource": func(c *fence.Config) { c.Resource = nil },
 		"MaxWait":  func(c *fence.Config) { c.MaxWait = 0 },
 	} {
-		c := whole
+		c := complete
 		change(&c)
 		if _, err := fence.Middleware(c); err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("without %s: %v", name, err)
+			t.Errorf("Middleware without %s returned %v, want an error that names the field", name, err)
 		}
 	}
-	if _, err := fence.Middleware(whole); err != nil {
+	if _, err := fence.Middleware(complete); err != nil {
 		t.Error(err)
 	}
 }

@@ -24,7 +24,7 @@ func TestSetHeader_IsUnderstoodByTheMiddleware(t *testing.T) {
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, r)
 		if (w.Code == http.StatusOK) != step.accepted || (admitted == step.token) != step.accepted {
-			t.Errorf("%+v: status %d, admitted token %d", step, w.Code, admitted)
+			t.Errorf("%+v: got status %d, and the handler last saw token %d", step, w.Code, admitted)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestJob_WakesWhenTermIsDue(t *testing.T) {
 		j := &job{lease: heldLease(t)}
 		due := j.lease.Deadline().Add(-j.lease.TTL() / termShare)
 		if next, _ := j.enforce(due.Add(-time.Millisecond)); !next.Equal(due) {
-			t.Errorf("the job wakes %v after TERM is due", next.Sub(due))
+			t.Errorf("the job wakes %v after TERM is due, want 0s", next.Sub(due))
 		}
 	})
 }
@@ -49,7 +49,8 @@ func TestJob_KillsRemainingProcessesAtTheEarliestDueTime(t *testing.T) {
 	}
 }
 
-// The guard's clock jumps over the deadline while its timers stand still, as after a suspension.
+// While a machine is suspended, the guard's clock advances but its timers do not. The guard must notice
+// soon after the machine resumes that the deadline has passed.
 func TestGuard_NoticesASuspension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reports, err := os.Create(t.TempDir() + "/reports")
@@ -62,10 +63,10 @@ func TestGuard_NoticesASuspension(t *testing.T) {
 		time.AfterFunc(time.Second, func() { slept.Store(int64(time.Hour)) })
 		(&guard{reports: reports}).handleOrders(nil, time.Minute, func() time.Duration { return time.Since(start) + time.Duration(slept.Load()) })
 		if ranOn := time.Since(start) - time.Second; ranOn < 0 || ranOn > wakePeriod+readTime {
-			t.Errorf("the command is killed %v after the machine resumed", ranOn)
+			t.Errorf("the command is killed %v after the machine resumed, want at most %v", ranOn, wakePeriod+readTime)
 		}
 		if text, _ := os.ReadFile(reports.Name()); !strings.HasPrefix(string(text), reportLate) {
-			t.Errorf("the guard reported %q", text)
+			t.Errorf("the guard reported %q, want %q", text, reportLate)
 		}
 	})
 }

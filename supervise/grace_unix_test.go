@@ -14,7 +14,8 @@ import (
 	"leasehold/client/clienttest"
 )
 
-// The command exits with 0, and a TERM to the whole group ends the remaining processes directly.
+// The command exits with 0, and a TERM to the whole group ends the remaining processes directly. The
+// job counts as interrupted only if the first TERM arrives after the command has exited.
 func TestJob_OnlyASignalAfterTheExitInterruptsIt(t *testing.T) {
 	const ( // events
 		term = 'T' // exec receives TERM

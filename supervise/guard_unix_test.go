@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// During a grace period, another process of the job can get the process ID that the command had.
+// During a grace period, another process of the job can get the process ID that the command had. The
+// guard must not report that process's exit as a second end of the command.
 func TestGuard_ReportsTheEndOfTheCommandOnce(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -24,6 +25,6 @@ func TestGuard_ReportsTheEndOfTheCommandOnce(t *testing.T) {
 	g.reap()
 	closeAll(w)
 	if reports, _ := io.ReadAll(r); len(reports) > 0 {
-		t.Errorf("the guard has reported %q", reports)
+		t.Errorf("the guard has reported %q, want nothing", reports)
 	}
 }

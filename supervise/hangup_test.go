@@ -16,7 +16,7 @@ func TestSignals_HangUpStopsAStandbyOnlyAtATerminal(t *testing.T) {
 		s.standsBy, s.terminal = c.standsBy, c.terminal
 		s.Handle(syscall.SIGHUP)
 		if stopped := ctx.Err() != nil; stopped != c.stops {
-			t.Errorf("%+v: stopped is %v", c, stopped)
+			t.Errorf("%+v: after SIGHUP, stopped is %v, want %v", c, stopped, c.stops)
 		}
 	}
 }

@@ -19,12 +19,12 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A monitor that does not catch signals yet dies of one that goes to its whole group. That
-// is a stop, and no failure.
-func TestJob_MonitorDiesBeforeTheStart(t *testing.T) {
+// A signal to the whole process group can kill the monitor before it has installed its handlers. For
+// INT and HUP, the job reports a SignalError instead of a failure.
+func TestJob_MonitorKilledBeforeTheStart_ReportsTheSignal(t *testing.T) {
 	for _, tt := range []struct {
 		script string
-		signal syscall.Signal // 0: it failed
+		signal syscall.Signal // 0 means an ordinary failure
 	}{
 		{"kill -INT $$", syscall.SIGINT}, // as Control-C does
 		{"kill -HUP $$", syscall.SIGHUP},
@@ -32,7 +32,7 @@ func TestJob_MonitorDiesBeforeTheStart(t *testing.T) {
 		{"exit 2", 0},
 	} {
 		if signal.Ignored(tt.signal) {
-			continue // as under nohup: the shell inherits that, and lives on
+			continue // under nohup, for example, the shell inherits the ignored signal and survives
 		}
 		reports := make(chan message)
 		close(reports)
@@ -42,14 +42,14 @@ func TestJob_MonitorDiesBeforeTheStart(t *testing.T) {
 		err := j.waitForStart()
 		stopped, ok := errors.AsType[*SignalError](err)
 		if err == nil || ok != (tt.signal != 0) || ok && stopped.Signal != tt.signal {
-			t.Errorf("%s: error %v, want signal %v", tt.script, err, tt.signal)
+			t.Errorf("%s: waitForStart returned %v, want signal %v", tt.script, err, tt.signal)
 		}
 	}
 }
 
-// A guard that is slow to start hears of each renewal, and so starts the command although the
-// first deadline has passed.
-func TestJob_SlowGuard_HearsOfRenewals(t *testing.T) {
+// While the guard is still starting, the job sends it the new deadline after each renewal. A slow guard
+// can therefore start the command even after the first deadline has passed.
+func TestJob_SlowGuard_ReceivesRenewedDeadlines(t *testing.T) {
 	c, err := client.New(client.Config{Servers: []string{"n1:1"}, Holder: "h", HTTPClient: &http.Client{Transport: renewing{}}})
 	if err != nil {
 		t.Fatal(err)
@@ -77,11 +77,11 @@ func TestJob_SlowGuard_HearsOfRenewals(t *testing.T) {
 			latest = time.Duration(order.number)
 			first = cmp.Or(first, latest)
 		case <-late:
-			t.Fatal("it is told of no later deadline")
+			t.Fatal("the guard received no later deadline")
 		}
 	}
 	if latest <= first {
-		t.Errorf("the first deadline was %v, the latest is %v", first, latest)
+		t.Errorf("the first deadline was %v and the latest is %v, want a later deadline", first, latest)
 	}
 	reports <- message{word: reportStarted}
 	if err := <-started; err != nil {
@@ -89,7 +89,7 @@ func TestJob_SlowGuard_HearsOfRenewals(t *testing.T) {
 	}
 }
 
-// renewing is a server that grants and renews.
+// renewing is a fake server that accepts every acquire and renewal.
 type renewing struct{}
 
 func (renewing) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -97,7 +97,7 @@ func (renewing) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/v1/renew-many" {
 		body = wire.RenewMany{Results: []wire.RenewResult{{Name: "x", Token: 1, Renewed: true, TTLMillis: 1000}}}
 	}
-	answer := httptest.NewRecorder()
-	err := json.NewEncoder(answer).Encode(body)
-	return answer.Result(), err
+	recorder := httptest.NewRecorder()
+	err := json.NewEncoder(recorder).Encode(body)
+	return recorder.Result(), err
 }

@@ -18,7 +18,7 @@ func TestNewSignals_KeepsTheCauseOfItsParent(t *testing.T) {
 	cancel(cause)
 	for _, child := range children {
 		if got := context.Cause(child); got != cause {
-			t.Fatalf("the cause is %v", got)
+			t.Fatalf("the cause is %v, want %v", got, cause)
 		}
 	}
 }

@@ -9,46 +9,45 @@ import (
 	"testing"
 )
 
-// exchange is one call that a test expects of the driver, and its answer.
+// exchange is the driver's response to one call that a test expects.
 type exchange struct {
-	rows [][]driver.Value // of a query
-	n    int64            // rows that a statement without rows has changed
+	rows [][]driver.Value // the result of a query
+	n    int64            // number of rows that a statement has changed
 	err  error
 }
 
-// script is a driver that answers with what it was given, in order, and remembers
-// what it was asked. It stands in for a database where only the traffic matters;
-// what real ones do with it is tested in the module of the examples.
+// script is a fake driver that returns prepared responses in order, and records its calls. The tests
+// against real databases are in examples/sqlfencetest.
 type script struct {
-	answers []exchange
-	asked   []asked
+	responses []exchange
+	calls     []driverCall
 }
 
-type asked struct {
-	query string // BEGIN, COMMIT and ROLLBACK stand for the calls
+type driverCall struct {
+	query string // the SQL text, or BEGIN, COMMIT or ROLLBACK
 	args  []driver.NamedValue
 }
 
 func (s *script) next(query string, args []driver.NamedValue) (exchange, error) {
-	s.asked = append(s.asked, asked{query, args})
-	if len(s.answers) == 0 {
+	s.calls = append(s.calls, driverCall{query, args})
+	if len(s.responses) == 0 {
 		return exchange{}, errors.New("not in the script: " + query)
 	}
-	answer := s.answers[0]
-	s.answers = s.answers[1:]
-	return answer, answer.err
+	response := s.responses[0]
+	s.responses = s.responses[1:]
+	return response, response.err
 }
 
 // play opens a database that follows a script.
-func play(t *testing.T, answers ...exchange) (*sql.DB, *script) {
-	s := &script{answers: answers}
+func play(t *testing.T, responses ...exchange) (*sql.DB, *script) {
+	s := &script{responses: responses}
 	db := sql.OpenDB(connector{s})
 	t.Cleanup(func() {
 		if err := db.Close(); err != nil {
 			t.Error(err)
 		}
-		if len(s.answers) > 0 {
-			t.Errorf("%d answers of the script were not asked for", len(s.answers))
+		if len(s.responses) > 0 {
+			t.Errorf("%d responses of the script were not used", len(s.responses))
 		}
 	})
 	return db, s
@@ -82,23 +81,23 @@ func (c *conn) Commit() error {
 	return err
 }
 
-// Rollback needs no place in the script.
+// Rollback is recorded, but does not consume a response of the script.
 func (c *conn) Rollback() error {
-	c.s.asked = append(c.s.asked, asked{query: "ROLLBACK"})
+	c.s.calls = append(c.s.calls, driverCall{query: "ROLLBACK"})
 	return nil
 }
 
 func (c *conn) QueryContext(_ context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
-	answer, err := c.s.next(query, args)
+	response, err := c.s.next(query, args)
 	if err != nil {
 		return nil, err
 	}
-	return &rows{answer.rows}, nil
+	return &rows{response.rows}, nil
 }
 
 func (c *conn) ExecContext(_ context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
-	answer, err := c.s.next(query, args)
-	return driver.RowsAffected(answer.n), err
+	response, err := c.s.next(query, args)
+	return driver.RowsAffected(response.n), err
 }
 
 type rows struct{ left [][]driver.Value }

@@ -12,16 +12,15 @@ import (
 
 var items = sqlfence.Items[string]{Dialect: sqlfence.PostgreSQL, Table: "batch", Key: "id"}
 
-// TestItems_Claim_Answers ensures that what the database gives is what is claimed,
-// and that its errors come through.
-func TestItems_Claim_Answers(t *testing.T) {
+// Claim returns the rows that the database returns, and reports a serialization failure as ErrRetry.
+func TestItems_Claim_ReturnsRowsAndErrors(t *testing.T) {
 	db, s := play(t, exchange{rows: [][]driver.Value{{"x", int64(3)}, {"y", int64(1)}}}, exchange{err: stateError("40001")})
 	got, err := items.Claim(t.Context(), db, "w1", 1500*time.Millisecond, 2)
 	if err != nil || len(got) != 2 || got[0].Key != "x" || got[0].Fence != 3 || got[1].Key != "y" || got[1].Fence != 1 {
-		t.Errorf("claimed %v, %v", got, err)
+		t.Errorf("Claim = %v, %v; want x with fence 3 and y with fence 1", got, err)
 	}
-	if args := s.asked[0].args; args[0].Value != "w1" || args[1].Value != int64(1500) || args[2].Value != int64(2) {
-		t.Errorf("asked with %v", args)
+	if args := s.calls[0].args; args[0].Value != "w1" || args[1].Value != int64(1500) || args[2].Value != int64(2) {
+		t.Errorf("the query has the arguments %v, want w1, 1500 and 2", args)
 	}
 	if _, err := items.Claim(t.Context(), db, "w1", time.Second, 2); !errors.Is(err, sqlfence.ErrRetry) {
 		t.Errorf("a serialization failure: %v, want ErrRetry", err)
@@ -48,10 +47,10 @@ func TestItems_Extend_KeepsTheClaimAfterAnError(t *testing.T) {
 	}
 }
 
-// TestItems_Refuses ensures that what cannot be right never gets to the database.
-func TestItems_Refuses(t *testing.T) {
+// Items rejects invalid settings and arguments without sending a statement.
+func TestItems_RejectsInvalidArguments(t *testing.T) {
 	db, _ := play(t)
-	for name, try := range map[string]func() error{
+	for name, call := range map[string]func() error{
 		"no dialect": func() error {
 			_, err := sqlfence.Items[string]{Table: "batch", Key: "id"}.Claim(t.Context(), db, "w1", time.Second, 1)
 			return err
@@ -63,13 +62,13 @@ func TestItems_Refuses(t *testing.T) {
 		"no time":      func() error { _, err := items.Claim(t.Context(), db, "w1", 0, 1); return err },
 		"extend for 0": func() error { _, err := items.Extend(t.Context(), db, sqlfence.Item[string]{}, 0); return err },
 	} {
-		if err := try(); err == nil || strings.Contains(err.Error(), "script") {
-			t.Errorf("%s: %v", name, err)
+		if err := call(); err == nil || strings.Contains(err.Error(), "script") {
+			t.Errorf("%s: got %v, want an error before the database is used", name, err)
 		}
 	}
 }
 
-// TestItemError_Texts ensures that a refusal says what became of the item.
+// The message says what has happened to the item.
 func TestItemError_Texts(t *testing.T) {
 	for want, e := range map[string]*sqlfence.ItemError{
 		"batch x was claimed with fence 1, and no longer exists":                           {},
