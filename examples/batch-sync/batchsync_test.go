@@ -12,23 +12,25 @@ import (
 	"leasehold/examples/nodes"
 )
 
-// sideBySide is how many simulations run at the same time: most of one is waiting.
-const sideBySide = 6
+// parallelRuns is the number of simulations that run concurrently. A simulation spends most of its time
+// waiting.
+const parallelRuns = 6
 
-// simulateSeeds runs one way with many seeds and gives all results.
+// simulateSeeds simulates one way of locking with the seeds 1 to seeds, and returns the results.
 func simulateSeeds(t *testing.T, o options, way string, seeds int) []result {
 	t.Helper()
 	results := make([]result, seeds)
-	// They begin one after the other, or all workers of all of them would tick in step.
-	begin := time.NewTicker(o.tick / sideBySide)
+	// Stagger the starts, so that the workers of different simulations do not all tick at the same
+	// time.
+	begin := time.NewTicker(o.tick / parallelRuns)
 	defer begin.Stop()
-	places := make(chan struct{}, sideBySide)
+	semaphore := make(chan struct{}, parallelRuns)
 	var all sync.WaitGroup
 	for i := range seeds {
-		places <- struct{}{}
+		semaphore <- struct{}{}
 		<-begin.C
 		all.Go(func() {
-			defer func() { <-places }()
+			defer func() { <-semaphore }()
 			o := o
 			o.seed = uint64(i + 1)
 			var err error
@@ -41,9 +43,9 @@ func simulateSeeds(t *testing.T, o options, way string, seeds int) []result {
 	return results
 }
 
-// slow are the options of a run without flags, at a third of the speed: so a
-// machine that is busy with other things loses few leases by that.
-func slow(t *testing.T) options {
+// slowOptions returns the default options at a third of the speed, so that a busy machine causes few
+// additional lease losses.
+func slowOptions(t *testing.T) options {
 	t.Helper()
 	o, err := parse(nil, io.Discard)
 	if err != nil {
@@ -61,8 +63,9 @@ func sum(results []result, value func(result) int) (n int) {
 	return n
 }
 
-// TestWays ensures what the two ways come to, with the same pauses.
-func TestWays(t *testing.T) {
+// Under pauses of the workers, the Redis lock lets batches be booked twice. With leasehold, every batch
+// is booked exactly once, even if workers also crash.
+func TestWays_OnlyLeaseholdBooksEachBatchOnce(t *testing.T) {
 	cluster, err := nodes.Start(3)
 	if err != nil {
 		t.Fatal(err)
@@ -76,21 +79,24 @@ func TestWays(t *testing.T) {
 	if testing.Short() {
 		seeds = 10
 	}
-	o := slow(t)
+	o := slowOptions(t)
 	o.server = strings.Join(cluster.Servers(), ",")
 	short := o
 	short.workers, short.batches = 5, 12
 	crashing := short
 	crashing.crashes = true
 
-	t.Run("redis", func(t *testing.T) { t.Parallel(); redisDoubles(t, simulateSeeds(t, o, "redis", 8)) })
-	t.Run("leasehold", func(t *testing.T) { t.Parallel(); pausesBite(t, simulateSeeds(t, short, "leasehold", seeds)) })
-	t.Run("leasehold, crashes", func(t *testing.T) { crashesBite(t, simulateSeeds(t, crashing, "leasehold", 12)) })
+	t.Run("redis", func(t *testing.T) { t.Parallel(); checkRedisDoubleBooks(t, simulateSeeds(t, o, "redis", 8)) })
+	t.Run("leasehold", func(t *testing.T) {
+		t.Parallel()
+		checkPausesAreTolerated(t, simulateSeeds(t, short, "leasehold", seeds))
+	})
+	t.Run("leasehold, crashes", func(t *testing.T) { checkCrashesAreTolerated(t, simulateSeeds(t, crashing, "leasehold", 12)) })
 }
 
-// redisDoubles: with a lock in Redis batches are booked twice, with every seed, and
-// locks of others are deleted. With which seeds depends on real time.
-func redisDoubles(t *testing.T, results []result) {
+// checkRedisDoubleBooks checks that every seed books some batch twice, and that at least one seed makes
+// a worker delete another worker's lock. Which seeds do that depends on real time.
+func checkRedisDoubleBooks(t *testing.T, results []result) {
 	foreign := 0
 	for i, r := range results {
 		if r.doubled == 0 || r.lost == 0 {
@@ -103,27 +109,28 @@ func redisDoubles(t *testing.T, results []result) {
 	t.Logf("%d batches doubled, %d DELs of another's lock, with %d of %d seeds",
 		sum(results, func(r result) int { return r.doubled }), sum(results, func(r result) int { return r.foreignDels }), foreign, len(results))
 	if foreign == 0 {
-		t.Error("no lock of another was deleted")
+		t.Error("no worker deleted another worker's lock, want at least one")
 	}
 }
 
-// pausesBite: with a lease, a token and a key every batch is booked once and marked
-// once; and the pauses bit: leases were lost, batches pushed again, writes refused.
-func pausesBite(t *testing.T, results []result) {
-	onceEach(t, results)
+// checkPausesAreTolerated checks that every batch is booked and marked exactly once. It also checks
+// that the pauses had an effect: leases were lost, batches were pushed again, and stale writes were
+// refused.
+func checkPausesAreTolerated(t *testing.T, results []result) {
+	checkExactlyOnce(t, results)
 	lost := sum(results, func(r result) int { return r.lost })
 	repeated := sum(results, func(r result) int { return r.repeated })
 	refused := sum(results, func(r result) int { return r.staleRefused })
 	t.Logf("%d leases lost, %d batches pushed again, %d stale writes refused", lost, repeated, refused)
 	if lost < len(results) || repeated == 0 || refused == 0 {
-		t.Error("the pauses did too little to show anything")
+		t.Error("inconclusive: the pauses caused too few lost leases, repeated pushes or refused writes")
 	}
 }
 
-// crashesBite: the same, when workers also crash at the places where they can be
-// stopped.
-func crashesBite(t *testing.T, results []result) {
-	onceEach(t, results)
+// checkCrashesAreTolerated checks that workers have crashed, and that every batch is still booked and
+// marked exactly once.
+func checkCrashesAreTolerated(t *testing.T, results []result) {
+	checkExactlyOnce(t, results)
 	crashed := sum(results, func(r result) int { return r.crashed })
 	t.Logf("%d crashes", crashed)
 	if crashed == 0 {
@@ -131,17 +138,16 @@ func crashesBite(t *testing.T, results []result) {
 	}
 }
 
-func onceEach(t *testing.T, results []result) {
+func checkExactlyOnce(t *testing.T, results []result) {
 	t.Helper()
 	for i, r := range results {
 		if r.doubled != 0 || r.missed != 0 || r.twice != 0 || r.bookings != r.batches {
-			t.Errorf("seed %d: %d batches doubled, %d missed, %d marked twice: %+v", i+1, r.doubled, r.missed, r.twice, r)
+			t.Errorf("seed %d: %d batches doubled, %d missed, %d marked twice, want none: %+v", i+1, r.doubled, r.missed, r.twice, r)
 		}
 	}
 }
 
-// TestRun_Table ensures that a run prints the result of both ways.
-func TestRun_Table(t *testing.T) {
+func TestRun_PrintsEveryRowOfTheResultTable(t *testing.T) {
 	o, err := parse([]string{"-batches", "3", "-pause-every", "0"}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
@@ -157,9 +163,9 @@ func TestRun_Table(t *testing.T) {
 	}
 }
 
-// TestPauses_OfTheSeed ensures that a pause depends on the seed, the worker and the
-// step alone, that it is long against the TTL, and that it comes as often as it says.
-func TestPauses_OfTheSeed(t *testing.T) {
+// A pause depends only on the seed, the worker and the step. It lasts two to three TTLs, and occurs at
+// the configured frequency.
+func TestPauses_AreDeterminedByTheSeed(t *testing.T) {
 	const steps = 1000
 	p := pauses{seed: 7, every: 20, ttl: 200 * time.Millisecond}
 	other := p
@@ -170,7 +176,7 @@ func TestPauses_OfTheSeed(t *testing.T) {
 		for step := range steps {
 			hit := p.of(worker, step)
 			if again := p.of(worker, step); again != hit {
-				t.Fatalf("worker %d, step %d: %+v, then %+v", worker, step, hit, again)
+				t.Fatalf("worker %d, step %d: got %+v and then %+v, want the same pause", worker, step, hit, again)
 			}
 			differ = differ || other.of(worker, step) != hit
 			if hit.place == nowhere {
@@ -180,11 +186,11 @@ func TestPauses_OfTheSeed(t *testing.T) {
 				first = step
 			}
 			if hit.length < 2*p.ttl || hit.length >= 3*p.ttl || hit.crash {
-				t.Errorf("worker %d, step %d: %+v", worker, step, hit)
+				t.Errorf("worker %d, step %d: got %+v, want a pause of two to three TTLs without a crash", worker, step, hit)
 			}
 		}
 		if first < 0 || first > 2 || hits != steps/p.every {
-			t.Errorf("worker %d has its first pause at step %d, and %d in all", worker, first, hits)
+			t.Errorf("worker %d first pauses at step %d and has %d pauses, want step 0 to 2 and %d pauses", worker, first, hits, steps/p.every)
 		}
 	}
 	if !differ {
@@ -192,8 +198,7 @@ func TestPauses_OfTheSeed(t *testing.T) {
 	}
 }
 
-// TestParse_Refuses ensures that options which cannot work are refused.
-func TestParse_Refuses(t *testing.T) {
+func TestParse_RejectsInvalidOptions(t *testing.T) {
 	for _, args := range []string{"-way none", "-workers 0", "-batches 0", "-tick 0s", "-ttl 1ms", "-pause-every -1", "more", "-unknown"} {
 		if _, err := parse(strings.Fields(args), io.Discard); err == nil || errors.Is(err, flag.ErrHelp) {
 			t.Errorf("parse(%s) = %v, want an error", args, err)

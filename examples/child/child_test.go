@@ -15,13 +15,14 @@ import (
 	"leasehold/examples/child"
 )
 
-// lifetime of what is to be killed is longer than any test waits.
+// lifetime is how long a process lives unless it is killed. It is longer than any test waits.
 const lifetime = time.Hour
 
-// TestMain is also what the processes of these tests run.
+// TestMain is also the entry point of the processes that the tests start. The last argument selects
+// their role.
 func TestMain(m *testing.M) {
 	switch role := os.Args[len(os.Args)-1]; {
-	case role == "parent": // of a deaf child, and lives until it is killed
+	case role == "parent": // starts a "deaf" child, and lives until it is killed
 		lines := make(chan string, 1)
 		if _, err := child.Start(func(line []byte) { lines <- string(line) }, "deaf"); err != nil {
 			fmt.Println(err)
@@ -35,7 +36,7 @@ func TestMain(m *testing.M) {
 		fmt.Println("ready")
 		<-ctx.Done()
 		fmt.Println("goodbye")
-	case child.IsThis(): // deaf: it does not look at its input
+	case child.IsThis(): // the role "deaf" ignores its standard input, and so the request to stop
 		fmt.Println("ready")
 		<-time.After(lifetime)
 	default:
@@ -43,8 +44,9 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// started starts a child that is ready, and gives what it prints from then on.
-func started(t *testing.T, role string) (*child.Child, <-chan string) {
+// startChild starts a child and waits until it is ready. The channel receives the child's further
+// output.
+func startChild(t *testing.T, role string) (*child.Child, <-chan string) {
 	t.Helper()
 	lines := make(chan string, 10)
 	c, err := child.Start(func(line []byte) { lines <- string(line) }, role)
@@ -53,36 +55,35 @@ func started(t *testing.T, role string) (*child.Child, <-chan string) {
 	}
 	t.Cleanup(func() { c.Kill(); <-c.Ended() })
 	if line := <-lines; line != "ready" {
-		t.Fatalf("the child says %q", line)
+		t.Fatalf("the child printed %q, want ready", line)
 	}
 	return c, lines
 }
 
-// TestChild_Stop ensures that a child that is asked to stop ends in order, even if it
-// was paused, and that one that does not listen is killed.
-func TestChild_Stop(t *testing.T) {
-	c, lines := started(t, "obedient")
+// Stop lets a child shut down cleanly, even if the child was paused. It kills a child that ignores the
+// request.
+func TestChild_Stop_EndsCleanlyOrKills(t *testing.T) {
+	c, lines := startChild(t, "obedient")
 	c.Pause()
 	if err := c.Stop(time.Minute); err != nil {
 		t.Error(err)
 	}
 	if line := <-lines; line != "goodbye" {
-		t.Errorf("the last line is %q", line)
+		t.Errorf("the last line is %q, want goodbye", line)
 	}
-	c, _ = started(t, "deaf")
+	c, _ = startChild(t, "deaf")
 	if err := c.Stop(100 * time.Millisecond); err == nil || !strings.Contains(err.Error(), "killed") {
-		t.Errorf("Stop of a deaf child = %v", err)
+		t.Errorf("Stop of a child that ignores it = %v, want an error that says killed", err)
 	}
 }
 
-// TestChild_DiesWithParent ensures that a child whose parent was killed by -9 is
-// killed too, although it does not look at its input.
+// When the parent is killed with SIGKILL, the child dies too, even if it ignores its standard input.
 func TestChild_DiesWithParent(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux kills the children of a process that has died")
 	}
-	// Parent and child have the writing end of this pipe, as their standard error. It
-	// ends for the reader when both are gone.
+	// The parent and the child share the write end of this pipe as their standard error. The reader
+	// gets EOF when both processes have exited.
 	alive, held, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +101,7 @@ func TestChild_DiesWithParent(t *testing.T) {
 	defer func() { _ = parent.Process.Kill(); _ = parent.Wait() }()
 	held.Close()
 	if line, err := bufio.NewReader(out).ReadString('\n'); line != "ready\n" {
-		t.Fatalf("the parent says %q, %v", line, err)
+		t.Fatalf("the parent printed %q (error %v), want ready", line, err)
 	}
 	if err := parent.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -109,6 +110,6 @@ func TestChild_DiesWithParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if text, err := io.ReadAll(alive); err != nil || len(text) > 0 {
-		t.Errorf("the child lives on: %q, %v", text, err)
+		t.Errorf("reading the child's standard error returned %q, %v; want EOF because the child has died", text, err)
 	}
 }

@@ -26,15 +26,15 @@ func newRecords(t *testing.T) *records {
 	return r
 }
 
-// TestRecords_TakeOver ensures what the fence adds to the key of the slot: the one
-// that was replaced is refused before its successor has a result, so that the
-// successor can rely on what it has read.
-func TestRecords_TakeOver(t *testing.T) {
+// The slot's primary key alone would accept a late result from a replaced replica. The fence refuses
+// that result even before the successor has written its own, so the successor can rely on what it has
+// read.
+func TestRecords_TakeOver_FencesOutTheReplacedReplica(t *testing.T) {
 	r, ctx := newRecords(t), t.Context()
 	slot := schedule{first: slot{time.Now()}, every: time.Second}.at(0)
 	alice, bob := grant{5, "c"}, grant{9, "c"}
 	if latest, err := r.takeOver(ctx, alice); err != nil || !latest.IsZero() {
-		t.Fatalf("takeOver of nothing = %v, %v", latest, err)
+		t.Fatalf("takeOver of an empty table = %v, %v; want no slot", latest, err)
 	}
 	if err := r.begin(ctx, alice, slot, "alice"); err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func TestRecords_TakeOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := r.finish(ctx, alice, slot, "alice", "late"); !errors.Is(err, fence.ErrStale) {
-		t.Errorf("alice finishes late: %v, want a stale token", err)
+		t.Errorf("the late finish of alice returned %v, want ErrStale", err)
 	}
 	if err := r.begin(ctx, bob, slot, "bob"); err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestRecords_TakeOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := r.finish(ctx, bob, slot, "bob", "value"); err == nil {
-		t.Error("a slot has two results") // equal tokens pass the fence; this is for the key to refuse
+		t.Error("a slot has two results") // an equal token passes the fence, so the key must refuse it
 	}
 	o, err := r.outcome(ctx, slot)
 	if want := (outcome{slot, 2, 9, 1, 9, "bob"}); err != nil || o != want {
@@ -63,12 +63,11 @@ func TestRecords_TakeOver(t *testing.T) {
 	}
 }
 
-// TestSchedule ensures which slots there are.
-func TestSchedule(t *testing.T) {
+func TestSchedule_After_ReturnsTheNextSlot(t *testing.T) {
 	first := slot{time.Date(2026, 11, 30, 23, 59, 59, 500e6, time.UTC)}
 	for _, test := range []struct {
 		done slot
-		n    int // slots of the schedule
+		n    int // number of slots in the schedule; 0 means no limit
 		next string
 		ok   bool
 	}{
@@ -82,7 +81,7 @@ func TestSchedule(t *testing.T) {
 			t.Errorf("after %v = %v, %v, want %v, %v", test.done, next, ok, test.next, test.ok)
 		}
 		if same, err := parseSlot(next.String()); err != nil || !same.Equal(next.Time) {
-			t.Errorf("parseSlot(%v) = %v, %v", next, same, err)
+			t.Errorf("parseSlot(%v) = %v, %v; want the same slot", next, same, err)
 		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"leasehold/examples/nodes"
 )
 
-// TestMain is also what the copies of a test run.
+// TestMain is also the entry point of the application's copies, which the tests start as processes.
 func TestMain(m *testing.M) {
 	if child.IsThis() {
 		main()
@@ -28,65 +28,64 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// few is a demonstration that is over soon.
-var few = demoSettings{
+// shortDemo contains the settings for a demonstration that finishes quickly.
+var shortDemo = demoSettings{
 	copySettings: copySettings{ttl: time.Second, work: 20 * time.Millisecond},
 	copies:       3, clients: 6, kills: 2, pauses: 1,
 }
 
-// TestDemonstrate ensures, with copies that are processes of which the active one is
-// killed and paused while clients send requests, that each request that was answered
-// is in the journal once, in the order of the grants, and that a late write is refused.
-func TestDemonstrate(t *testing.T) {
+// Clients send requests while the process of the active copy is killed and paused. Every successful
+// request must be in the journal exactly once, in the order of the tokens, and a late write must be
+// refused.
+func TestDemonstrate_RecordsEachRequestOnce(t *testing.T) {
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
 	var out bytes.Buffer
-	r, err := few.demonstrate(t.Context(), &out)
+	r, err := shortDemo.demonstrate(t.Context(), &out)
 	if err != nil {
-		t.Fatalf("%v, after\n%s", err, out.String())
+		t.Fatalf("demonstrate failed: %v; output:\n%s", err, out.String())
 	}
 	r.print(&out)
 	t.Log("\n" + out.String())
 	sum := r.sum()
 	if r.verdict() != nil {
-		t.Errorf("%v: %+v", r.verdict(), sum)
+		t.Errorf("the verdict is %v, want nil: %+v", r.verdict(), sum)
 	}
-	if len(r.entries) != len(r.successes) || len(r.entries) < steady*(few.kills+few.pauses) {
-		t.Errorf("the journal has %d entries, and %d requests were answered", len(r.entries), len(r.successes))
+	if len(r.entries) != len(r.successes) || len(r.entries) < steady*(shortDemo.kills+shortDemo.pauses) {
+		t.Errorf("the journal has %d entries, and %d requests succeeded; want equal numbers and progress between faults", len(r.entries), len(r.successes))
 	}
-	if r.kills != few.kills || r.pauses != few.pauses || r.refusals == 0 {
-		t.Errorf("%d kills, %d pauses and %d refusals, want %d, %d and 1 or more", r.kills, r.pauses, r.refusals, few.kills, few.pauses)
+	if r.kills != shortDemo.kills || r.pauses != shortDemo.pauses || r.refusals == 0 {
+		t.Errorf("%d kills, %d pauses and %d refusals, want %d, %d and 1 or more", r.kills, r.pauses, r.refusals, shortDemo.kills, shortDemo.pauses)
 	}
-	if terms := terms(r.entries); terms <= few.kills+few.pauses {
-		t.Errorf("the journal is of %d terms, after %d faults", terms, few.kills+few.pauses)
+	if terms := terms(r.entries); terms <= shortDemo.kills+shortDemo.pauses {
+		t.Errorf("the journal has %d terms after %d faults, want more terms than faults", terms, shortDemo.kills+shortDemo.pauses)
 	}
 	if sum.passedOn == 0 || sum.passedOn == len(r.successes) {
-		t.Errorf("%d of %d requests were passed on", sum.passedOn, len(r.successes))
+		t.Errorf("%d of %d requests were forwarded, want some but not all", sum.passedOn, len(r.successes))
 	}
 	for _, f := range r.faults {
-		// The silence is for the TTL at most, then come the hand-over and the clients.
-		if f.gap <= 0 || f.gap > few.ttl+10*time.Second {
-			t.Errorf("nothing was answered for %v", f.gap)
+		// The outage lasts at most one TTL, plus the time for the takeover and the clients' retries.
+		if f.gap <= 0 || f.gap > shortDemo.ttl+10*time.Second {
+			t.Errorf("no request succeeded for %v, want more than 0 and at most the TTL plus 10s", f.gap)
 		}
 	}
-	nothingLeft(t, r.pids, temporary)
-	if want := few.copies + few.kills; len(r.pids) != want {
+	checkCleanedUp(t, r.pids, temporary)
+	if want := shortDemo.copies + shortDemo.kills; len(r.pids) != want {
 		t.Errorf("there were %d processes, want %d", len(r.pids), want)
 	}
 }
 
-// TestDemonstrate_Unfenced ensures that a demonstration sees it when there are two
-// leaders: without the fence the one that was paused goes on counting from its own
-// total. Of three pauses at least one has a write under way.
-func TestDemonstrate_Unfenced(t *testing.T) {
-	s := few
+// The demonstration must detect two leaders. Without the fence, a paused leader resumes and continues
+// counting from its own total. The test expects at least one of three pauses to interrupt a write.
+func TestDemonstrate_Unfenced_DetectsTwoLeaders(t *testing.T) {
+	s := shortDemo
 	s.unfenced, s.kills, s.pauses = true, 0, 3
 	r, err := s.demonstrate(t.Context(), io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if sum := r.sum(); sum.wrong == 0 || r.verdict() == nil {
-		t.Errorf("nothing is wrong: %+v", sum)
+		t.Errorf("the run without a fence found no wrong entry: %+v", sum)
 	}
 }
 
@@ -99,38 +98,37 @@ func terms(entries []Entry) int {
 	return len(tokens)
 }
 
-// nothingLeft checks that processes are gone, and that a folder is empty.
-func nothingLeft(t *testing.T, pids []int, folder string) {
+// checkCleanedUp checks that the processes have exited and that the directory is empty.
+func checkCleanedUp(t *testing.T, pids []int, dir string) {
 	t.Helper()
 	for _, pid := range pids {
 		if err := syscall.Kill(pid, 0); !errors.Is(err, syscall.ESRCH) {
-			t.Errorf("process %d is still there: %v", pid, err)
+			t.Errorf("process %d still exists: signal 0 returned %v, want ESRCH", pid, err)
 		}
 	}
-	if left, _ := filepath.Glob(filepath.Join(folder, "*")); len(left) > 0 {
-		t.Errorf("there is still %v", left)
+	if left, _ := filepath.Glob(filepath.Join(dir, "*")); len(left) > 0 {
+		t.Errorf("the files %v were not removed", left)
 	}
 }
 
-// TestDemonstrate_Interrupted ensures that Ctrl-C in the middle of it leaves neither
-// processes nor files.
-func TestDemonstrate_Interrupted(t *testing.T) {
+// Ctrl-C during the demonstration leaves no processes and no files behind.
+func TestDemonstrate_CleansUpWhenInterrupted(t *testing.T) {
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	out := interruptAt{text: "pause ", interrupt: interrupt} // one is stopped at that moment
-	r, err := few.demonstrate(ctx, &out)
+	out := interruptAt{text: "pause ", interrupt: interrupt} // interrupt while a copy is paused
+	r, err := shortDemo.demonstrate(ctx, &out)
 	if !errors.Is(err, context.Canceled) {
-		t.Errorf("demonstrate = %v, want that it was canceled", err)
+		t.Errorf("demonstrate = %v, want context.Canceled", err)
 	}
-	if len(r.pids) < few.copies {
-		t.Errorf("there were the processes %v, want %d or more", r.pids, few.copies)
+	if len(r.pids) < shortDemo.copies {
+		t.Errorf("there were the processes %v, want %d or more", r.pids, shortDemo.copies)
 	}
-	nothingLeft(t, r.pids, temporary)
+	checkCleanedUp(t, r.pids, temporary)
 }
 
-// interruptAt interrupts when a text is written to it.
+// interruptAt is a writer that calls interrupt when the output contains text.
 type interruptAt struct {
 	text      string
 	interrupt func()
@@ -145,9 +143,9 @@ func (w *interruptAt) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestCopy_Stop_SilentClient ensures that a client that has connected, and says nothing,
-// does not keep a copy from ending in order. Clients of a paused copy leave such connections.
-func TestCopy_Stop_SilentClient(t *testing.T) {
+// A client that connects and sends nothing does not prevent a clean shutdown. The clients of a paused
+// copy leave such connections behind.
+func TestCopy_StopsDespiteASilentClient(t *testing.T) {
 	cluster, err := nodes.Start(1)
 	if err != nil {
 		t.Fatal(err)
@@ -162,22 +160,22 @@ func TestCopy_Stop_SilentClient(t *testing.T) {
 		ended <- s.serve(ctx, out)
 		out.Close()
 	}()
-	told := json.NewDecoder(events)
+	decoder := json.NewDecoder(events)
 	var e event
-	if err := told.Decode(&e); err != nil || e.Kind != listens {
-		t.Fatalf("%+v, %v", e, err)
+	if err := decoder.Decode(&e); err != nil || e.Kind != listens {
+		t.Fatalf("the first event is %+v (error %v), want the listening address", e, err)
 	}
-	go io.Copy(io.Discard, io.MultiReader(told.Buffered(), events))
+	go io.Copy(io.Discard, io.MultiReader(decoder.Buffered(), events))
 	silent, err := net.Dial("tcp", e.Address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	answer, err := http.Get("http://" + e.Address + "/leader") // by then the first one is accepted
+	resp, err := http.Get("http://" + e.Address + "/leader") // once this returns, the silent connection has been accepted
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer.Body.Close()
+	resp.Body.Close()
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// newTestApp gives a copy that serves and knows of no leader, without a cluster.
+// newTestApp starts a copy of the application that has no cluster and knows no leader.
 func newTestApp(t *testing.T, name string) (*app, *httptest.Server) {
 	t.Helper()
 	j, err := copySettings{data: t.TempDir(), lease: "test"}.openJournal(t.Context())
@@ -29,7 +29,7 @@ func newTestApp(t *testing.T, name string) (*app, *httptest.Server) {
 	return a, server
 }
 
-// activate makes a copy the active one, under a token.
+// activate makes a copy the active copy, with the given token.
 func activate(t *testing.T, a *app, token uint64) {
 	t.Helper()
 	term, err := newTerm(t.Context(), grant{token, "c"}, a.name, a.journal)
@@ -39,7 +39,7 @@ func activate(t *testing.T, a *app, token uint64) {
 	a.setTerm(term)
 }
 
-// post sends a request, and gives the answer.
+// post sends a request for a new entry, and returns the response and its decoded body.
 func post(t *testing.T, server *httptest.Server, query, key string, header ...string) (*http.Response, answer) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, server.URL+"/entries"+query, nil)
@@ -62,8 +62,9 @@ func post(t *testing.T, server *httptest.Server, query, key string, header ...st
 	return response, a
 }
 
-// refuses checks that a request is refused, with what is said of its outcome.
-func refuses(t *testing.T, server *httptest.Server, status int, happened string, header ...string) {
+// expectRefusal checks that a request fails with the given status, and that the response's field
+// Happened has the given value.
+func expectRefusal(t *testing.T, server *httptest.Server, status int, happened string, header ...string) {
 	t.Helper()
 	response, a := post(t, server, "?amount=1", "key", header...)
 	if response.StatusCode != status || a.Happened != happened || a.Error == "" || response.Header.Get("Retry-After") == "" {
@@ -71,55 +72,54 @@ func refuses(t *testing.T, server *httptest.Server, status int, happened string,
 	}
 }
 
-// TestApp_NobodyActive ensures that a copy that has nobody to pass a request on to
-// says so: it knows of none, or its own lease has just begun or ended.
-func TestApp_NobodyActive(t *testing.T) {
+// A copy responds with 503 if it cannot forward a request. That happens if it knows no leader, or if it
+// is the leader itself but its term has not begun or has ended.
+func TestApp_RefusesWithoutAnActiveCopy(t *testing.T) {
 	a, server := newTestApp(t, "a")
-	refuses(t, server, http.StatusServiceUnavailable, "no")
+	expectRefusal(t, server, http.StatusServiceUnavailable, "no")
 	a.leader = a.url
-	refuses(t, server, http.StatusServiceUnavailable, "no")
+	expectRefusal(t, server, http.StatusServiceUnavailable, "no")
 }
 
-// TestApp_PassesOn ensures that a request reaches the active copy, counts once
-// although it comes twice by different ways, and that a key names one request.
-func TestApp_PassesOn(t *testing.T) {
+// A follower forwards a request to the active copy. A retry with the same key counts only once, even if
+// it takes another route. A different request with that key is refused.
+func TestApp_ForwardsAndDeduplicatesRequests(t *testing.T) {
 	active, direct := newTestApp(t, "a")
 	activate(t, active, 7)
 	follower, other := newTestApp(t, "b")
 	follower.leader = active.url
 	_, first := post(t, other, "?amount=3", "key")
 	if want := (answer{Entry: Entry{1, "key", 3, 3, 7, "a"}}); first != want {
-		t.Errorf("passed on: %+v, want %+v", first, want)
+		t.Errorf("the forwarded request returned %+v, want %+v", first, want)
 	}
 	_, again := post(t, direct, "?amount=3", "key")
 	if want := (answer{Entry: first.Entry, Repeated: true}); again != want {
-		t.Errorf("again: %+v, want %+v", again, want)
+		t.Errorf("the retry returned %+v, want %+v", again, want)
 	}
 	if response, a := post(t, direct, "?amount=4", "key"); response.StatusCode != http.StatusConflict {
-		t.Errorf("another request with the key: %d, %+v", response.StatusCode, a)
+		t.Errorf("a different request with the same key returned %d, %+v; want 409", response.StatusCode, a)
 	}
 	if _, next := post(t, other, "?amount=4", "next"); next.Total != 7 {
-		t.Errorf("the next one: %+v, want the total 7", next)
+		t.Errorf("the next request returned %+v, want the total 7", next)
 	}
 	if response, _ := post(t, other, "?amount=x", "bad"); response.StatusCode != http.StatusBadRequest {
-		t.Errorf("a bad amount: %d", response.StatusCode)
+		t.Errorf("an invalid amount returned %d, want 400", response.StatusCode)
 	}
 }
 
-// TestApp_PassesOnOnce ensures that two copies that each believe in the other do not
-// send a request to and fro.
-func TestApp_PassesOnOnce(t *testing.T) {
+// Two copies that each consider the other the leader do not forward a request in a loop.
+func TestApp_ForwardsARequestOnlyOnce(t *testing.T) {
 	a, server := newTestApp(t, "a")
 	b, _ := newTestApp(t, "b")
 	a.leader, b.leader = b.url, a.url
-	refuses(t, server, http.StatusServiceUnavailable, "no")
-	refuses(t, server, http.StatusServiceUnavailable, "no", passedOnBy, "b")
+	expectRefusal(t, server, http.StatusServiceUnavailable, "no")
+	expectRefusal(t, server, http.StatusServiceUnavailable, "no", passedOnBy, "b")
 }
 
-// TestApp_LeaderGone ensures that a copy says what is known of a request when the
-// active one is gone: nothing happened if it could not be reached, and nobody knows
-// if it broke off or did not answer.
-func TestApp_LeaderGone(t *testing.T) {
+// When forwarding fails, the response says whether the request may have been applied. It was not
+// applied if the leader was unreachable. The outcome is unknown if the leader closed the connection or
+// did not respond.
+func TestApp_LeaderGone_ReportsTheOutcome(t *testing.T) {
 	a, server := newTestApp(t, "a")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -129,7 +129,7 @@ func TestApp_LeaderGone(t *testing.T) {
 	closing := make(chan struct{})
 	go func() {
 		defer close(closing)
-		for { // takes requests, and breaks off
+		for { // close each connection as soon as a request arrives
 			connection, err := l.Accept()
 			if err != nil {
 				return
@@ -138,30 +138,30 @@ func TestApp_LeaderGone(t *testing.T) {
 			connection.Close()
 		}
 	}()
-	refuses(t, server, http.StatusGatewayTimeout, "unknown")
+	expectRefusal(t, server, http.StatusGatewayTimeout, "unknown")
 	l.Close()
 	<-closing
-	refuses(t, server, http.StatusServiceUnavailable, "no")
+	expectRefusal(t, server, http.StatusServiceUnavailable, "no")
 
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // as a paused process: it never answers
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // never responds, like a paused process
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
 	a.leader = "http://" + silent.Addr().String()
-	refuses(t, server, http.StatusGatewayTimeout, "unknown")
+	expectRefusal(t, server, http.StatusGatewayTimeout, "unknown")
 }
 
-// TestApp_Replaced ensures that a copy which still takes itself for active can neither
-// write nor read once another has taken over, even if that has written nothing yet.
-func TestApp_Replaced(t *testing.T) {
+// After another copy has taken over, a copy that still considers itself active can neither write nor
+// read, even if its successor has not written anything yet.
+func TestApp_ReplacedCopyCannotWriteOrRead(t *testing.T) {
 	a, server := newTestApp(t, "a")
 	activate(t, a, 7)
 	if _, first := post(t, server, "?amount=3", "first"); first.Total != 3 {
-		t.Fatalf("first: %+v", first)
+		t.Fatalf("the first request returned %+v, want the total 3", first)
 	}
 	if total, err := a.journal.takeOver(t.Context(), grant{9, "c"}); total != 3 || err != nil {
-		t.Fatalf("takeOver = %d, %v", total, err)
+		t.Fatalf("takeOver = %d, %v; want 3", total, err)
 	}
 	response, err := server.Client().Get(server.URL + "/total")
 	if err != nil {
@@ -169,11 +169,11 @@ func TestApp_Replaced(t *testing.T) {
 	}
 	response.Body.Close()
 	if response.StatusCode != http.StatusServiceUnavailable {
-		t.Errorf("GET /total: status %d", response.StatusCode)
+		t.Errorf("GET /total returned %d, want 503", response.StatusCode)
 	}
-	refuses(t, server, http.StatusServiceUnavailable, "no")
+	expectRefusal(t, server, http.StatusServiceUnavailable, "no")
 	entries, err := a.journal.entries(t.Context())
 	if err != nil || len(entries) != 1 {
-		t.Errorf("the journal is %v, %v", entries, err)
+		t.Errorf("the journal is %v (error %v), want only the first entry", entries, err)
 	}
 }

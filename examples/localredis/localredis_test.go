@@ -11,7 +11,7 @@ import (
 	"leasehold/examples/localredis"
 )
 
-// A key is there until its TTL is over, and then it is not.
+// A key exists for its whole TTL, and then expires.
 func TestServer_KeysExpire(t *testing.T) {
 	server, err := localredis.Start("127.0.0.1:0")
 	if err != nil {
@@ -24,7 +24,7 @@ func TestServer_KeysExpire(t *testing.T) {
 	ttl := 50 * time.Millisecond
 	before := time.Now()
 	if set, err := c.SetNX(t.Context(), "lock", "a", ttl).Result(); !set || err != nil {
-		t.Fatalf("SET NX of a new key: %v, %v", set, err)
+		t.Fatalf("SET NX of a new key = %v, %v; want true", set, err)
 	}
 	for set := false; !set; {
 		if set, err = c.SetNX(t.Context(), "lock", "b", ttl).Result(); err != nil {
@@ -39,8 +39,9 @@ func TestServer_KeysExpire(t *testing.T) {
 	}
 }
 
-// Scripts run, also several at once, and what they set expires.
-func TestServer_Scripts(t *testing.T) {
+// Several clients run a script concurrently. Each client can set the key three times only if the keys
+// that scripts set expire.
+func TestServer_KeysSetByScriptsExpire(t *testing.T) {
 	server, err := localredis.Start("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -13,11 +13,11 @@ import (
 	"leasehold/fence/sqlfence"
 )
 
-// TestCheck_Answers ensures what is admitted and what is refused, and with which
-// error.
-func TestCheck_Answers(t *testing.T) {
+// Check accepts a token that is at least the resource's mark, which is the highest token so far. It
+// refuses stale tokens, invalid tokens and tokens of another cluster, each with its own error.
+func TestCheck_AcceptsOrRefusesEachToken(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
-		db.mustExec(t, db.dialect.FenceTable(), db.dialect.FenceTable()) // the second time it is there
+		db.mustExec(t, db.dialect.FenceTable(), db.dialect.FenceTable()) // creating the table twice is harmless
 		for _, step := range []struct {
 			resource string
 			token    uint64
@@ -37,7 +37,7 @@ func TestCheck_Answers(t *testing.T) {
 			{"a", math.MaxInt64, "", nil},
 			{"a", 6, "", &fence.StaleError{Resource: "a", Token: 6, Highest: math.MaxInt64}},
 			{"b", 3, "c1", &fence.StaleError{Resource: "b", Token: 3, Highest: 4}},
-			{"b", 4, "c1", nil}, // pins
+			{"b", 4, "c1", nil}, // pins the resource to cluster c1
 			{"b", 5, "c1", nil},
 			{"b", 9, "c2", &fence.ClusterError{Resource: "b", ClusterID: "c2", Pinned: "c1"}},
 			{"b", 9, "", &fence.ClusterError{Resource: "b", Pinned: "c1"}},
@@ -51,20 +51,19 @@ func TestCheck_Answers(t *testing.T) {
 				t.Errorf("Check(%q, %d, cluster %q) = %v, want %v", step.resource, step.token, step.cluster, err, step.want)
 			}
 		}
-		// As the docs say how to move to a new cluster.
+		// This is the documented way to move to a new cluster.
 		db.mustExec(t, `UPDATE fence SET token = 0, cluster_id = ''`)
 		err := sqlfence.InTx(t.Context(), db.DB, nil, func(tx *sql.Tx) error {
 			return sqlfence.Fence{Dialect: db.dialect, ClusterID: "c3"}.Check(t.Context(), tx, "b", 1)
 		})
 		if err != nil {
-			t.Errorf("the first token of a new cluster: %v", err)
+			t.Errorf("Check of the first token of a new cluster = %v, want nil", err)
 		}
 	})
 }
 
-// TestCheck_RolledBack ensures that the mark and the data are one: a transaction
-// that is rolled back raises no mark.
-func TestCheck_RolledBack(t *testing.T) {
+// The mark is part of the caller's transaction, so a rollback also undoes the check.
+func TestCheck_RollbackDoesNotRaiseTheMark(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		db.mustExec(t, db.dialect.FenceTable())
 		failed := errors.New("the write failed")
@@ -89,17 +88,17 @@ func check(t *testing.T, db database, token uint64) error {
 	})
 }
 
-// TestCheck_Waits ensures, with PostgreSQL, that a check waits for the end of a
-// transaction that has checked the same resource, be it the first one of all or
-// not, and what it says then on each isolation level.
-func TestCheck_Waits(t *testing.T) {
+// In PostgreSQL, a check waits for an open transaction that has checked the same resource, whether or
+// not the resource had a row before. The result depends on the isolation level, and on whether that
+// transaction commits.
+func TestCheck_WaitsForAConcurrentTransaction(t *testing.T) {
 	db := postgres(t)
 	db.mustExec(t, db.dialect.FenceTable())
 	stale := &fence.StaleError{Resource: "a", Token: 4, Highest: 5}
 	for _, test := range []struct {
 		name   string
 		level  sql.IsolationLevel
-		token  uint64 // of the one that waits; the other has 5
+		token  uint64 // token of the waiting transaction; the open transaction has 5
 		commit bool
 		want   error
 	}{
@@ -118,14 +117,14 @@ func TestCheck_Waits(t *testing.T) {
 		for _, first := range []bool{true, false} {
 			name := test.name
 			if first {
-				name += ", first of all"
+				name += ", new resource"
 			}
 			t.Run(name, func(t *testing.T) {
 				db.mustExec(t, `DELETE FROM fence`)
 				if !first {
 					db.mustExec(t, `INSERT INTO fence VALUES ('a', 1, '', now())`)
 				}
-				err := behind(t, db, test.level, test.token, test.commit)
+				err := checkBehind(t, db, test.level, test.token, test.commit)
 				if !errors.Is(err, test.want) && !reflect.DeepEqual(err, test.want) {
 					t.Errorf("Check = %v, want %v", err, test.want)
 				}
@@ -134,9 +133,10 @@ func TestCheck_Waits(t *testing.T) {
 	}
 }
 
-// behind checks a token while another transaction has checked 5 for the same
-// resource, ends that one once the check is seen to wait, and gives the result.
-func behind(t *testing.T, db database, level sql.IsolationLevel, token uint64, commit bool) error {
+// checkBehind checks a token while another open transaction has checked token 5 for the same resource.
+// When the check blocks, checkBehind commits or rolls back the other transaction, and returns the
+// check's result.
+func checkBehind(t *testing.T, db database, level sql.IsolationLevel, token uint64, commit bool) error {
 	t.Helper()
 	ahead, err := db.BeginTx(t.Context(), nil)
 	if err != nil {
@@ -165,10 +165,10 @@ func behind(t *testing.T, db database, level sql.IsolationLevel, token uint64, c
 	return <-result
 }
 
-// TestCheck_PausedHolder ensures, with PostgreSQL, that a holder that is paused
-// between its check and its commit keeps its successor waiting no longer than
-// the server's setting allows, and that its own commit fails then.
-func TestCheck_PausedHolder(t *testing.T) {
+// A holder is paused between its check and its commit. PostgreSQL ends its session after
+// idle_in_transaction_session_timeout, so the successor can proceed, and the paused holder's commit
+// fails.
+func TestCheck_PausedHolderIsTimedOut(t *testing.T) {
 	db := postgres(t)
 	db.mustExec(t, db.dialect.FenceTable())
 	paused, err := db.BeginTx(t.Context(), nil)
@@ -188,32 +188,31 @@ func TestCheck_PausedHolder(t *testing.T) {
 		return sqlfence.Check(ctx, tx, db.dialect, "a", 6)
 	})
 	if err != nil {
-		t.Errorf("the successor: %v", err)
+		t.Errorf("the successor's transaction failed: %v", err)
 	}
 	if err := paused.Commit(); err == nil || sqlfence.Retryable(err) {
-		t.Errorf("the commit of the paused one = %v, want an error that is not for running again", err)
+		t.Errorf("the paused holder's commit = %v, want an error that is not retryable", err)
 	}
 	if highest := db.number(t, `SELECT token FROM fence`); highest != 6 {
 		t.Errorf("the mark is %d, want 6", highest)
 	}
 }
 
-// waitFor repeats a query until it gives a number other than 0.
+// waitFor repeats a query until it returns a number other than 0.
 func (db database) waitFor(t *testing.T, query string) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for deadline := time.Now().Add(30 * time.Second); db.number(t, query) == 0; <-tick.C {
 		if time.Now().After(deadline) {
-			t.Fatalf("still 0: %s", query)
+			t.Fatalf("the query still returns 0 after 30s: %s", query)
 		}
 	}
 }
 
-// TestCheck_SQLite_Busy ensures, with SQLite, that a check that cannot become the
-// writer says ErrRetry: because another is, and because the transaction has read
-// what is out of date.
-func TestCheck_SQLite_Busy(t *testing.T) {
+// In SQLite, a check returns ErrRetry if its transaction cannot get the write lock. That happens if
+// another transaction is writing, or if this transaction has read from an outdated snapshot.
+func TestCheck_SQLite_Busy_ReturnsErrRetry(t *testing.T) {
 	db := openSQLite(t, "_txlock=deferred&_pragma=busy_timeout(0)&_pragma=journal_mode(wal)")
 	db.mustExec(t, db.dialect.FenceTable(), `INSERT INTO fence VALUES ('a', 1, '', '')`)
 	begin := func() *sql.Tx {
@@ -233,24 +232,23 @@ func TestCheck_SQLite_Busy(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := sqlfence.Check(t.Context(), second, db.dialect, "a", 6); !errors.Is(err, sqlfence.ErrRetry) {
-		t.Errorf("beside a writer: %v, want ErrRetry", err)
+		t.Errorf("Check during another write = %v, want ErrRetry", err)
 	}
 	if err := writer.Commit(); err != nil {
 		t.Fatal(err)
 	}
 	if err := sqlfence.Check(t.Context(), reader, db.dialect, "a", 6); !errors.Is(err, sqlfence.ErrRetry) {
-		t.Errorf("after reading what is out of date: %v, want ErrRetry", err)
+		t.Errorf("Check after reading an outdated snapshot = %v, want ErrRetry", err)
 	}
 	if err := check(t, db, 6); err != nil {
-		t.Errorf("in a new transaction: %v", err)
+		t.Errorf("Check in a new transaction = %v, want nil", err)
 	}
 }
 
-// TestCheck_NoTable ensures that an error of the database comes through as it is.
-func TestCheck_NoTable(t *testing.T) {
+func TestCheck_MissingTable_ReturnsTheDatabaseError(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		if err := check(t, db, 5); err == nil || sqlfence.Retryable(err) || errors.Is(err, fence.ErrStale) {
-			t.Errorf("without the table: %v", err)
+			t.Errorf("Check without the table = %v, want an error that is neither retryable nor ErrStale", err)
 		}
 	})
 }

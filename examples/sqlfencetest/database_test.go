@@ -14,20 +14,20 @@ import (
 	"leasehold/fence/sqlfence"
 )
 
-// database is a fresh, empty database that is there for one test.
+// database is a new, empty database for one test.
 type database struct {
 	*sql.DB
 	dialect sqlfence.Dialect
 }
 
-// onEach runs a test on each database.
+// onEach runs a test on SQLite and on PostgreSQL.
 func onEach(t *testing.T, test func(t *testing.T, db database)) {
 	t.Run("SQLite", func(t *testing.T) { test(t, sqlite(t)) })
 	t.Run("PostgreSQL", func(t *testing.T) { test(t, postgres(t)) })
 }
 
-// sqlite opens a file. Transactions begin as writers and wait for each other. The
-// file is not flushed: no test pulls the plug.
+// sqlite opens a new SQLite file. Transactions take the write lock when they begin, and wait for each
+// other. Fsync is off, because no test simulates a power failure.
 func sqlite(t *testing.T) database {
 	return openSQLite(t, "_txlock=immediate&_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)&_pragma=synchronous(off)")
 }
@@ -38,15 +38,15 @@ func openSQLite(t *testing.T, options string) database {
 	return prepared(t, sqlfence.SQLite, db, err)
 }
 
-// takeNamesForStrings makes SQLite take a "name" that it does not know for a string. So it is with
-// the most common drivers, though not with this one.
+// takeNamesForStrings makes SQLite treat an unknown double-quoted name as a string literal. The most
+// common drivers behave that way by default, but this driver does not.
 func takeNamesForStrings(c *sqlite3.Conn) error {
 	_, err1 := c.Config(sqlite3.DBCONFIG_DQS_DML, true)
 	_, err2 := c.Config(sqlite3.DBCONFIG_DQS_DDL, true)
 	return errors.Join(err1, err2)
 }
 
-// postgres makes a database in the server that the tests share.
+// postgres creates a database in the server that the tests share.
 func postgres(t *testing.T) database {
 	server := startedPostgres(t)
 	name := fmt.Sprintf("test%d", server.databases.Add(1))
@@ -58,7 +58,7 @@ func postgres(t *testing.T) database {
 	return open(name)
 }
 
-// prepared takes a database as it was opened, and closes it at the end.
+// prepared wraps the results of opening a database, and closes the database when the test ends.
 func prepared(t *testing.T, d sqlfence.Dialect, db *sql.DB, err error) database {
 	t.Helper()
 	if err != nil {
@@ -82,7 +82,7 @@ func (db database) mustExec(t *testing.T, statements ...string) {
 	}
 }
 
-// number runs a query for one number.
+// number runs a query that returns one number.
 func (db database) number(t *testing.T, query string) (n int) {
 	t.Helper()
 	if err := db.QueryRowContext(t.Context(), query).Scan(&n); err != nil {

@@ -11,7 +11,7 @@ import (
 	"leasehold/fence/sqlfence"
 )
 
-// openExample opens an SQLite file whose transactions begin as writers.
+// openExample opens an SQLite file whose transactions take the write lock when they begin.
 func openExample() (db *sql.DB, remove func()) {
 	dir, err := os.MkdirTemp("", "example")
 	if err != nil {
@@ -32,7 +32,7 @@ func must(db *sql.DB, statements ...string) {
 	}
 }
 
-// Alice is paused, bob takes over, alice wakes up.
+// Alice is paused, and Bob takes over. When Alice resumes, her write is refused.
 func Example_check() {
 	db, remove := openExample()
 	defer remove()
@@ -62,7 +62,8 @@ func Example_check() {
 	// by bob <nil>
 }
 
-// Two workers share a table of batches. The time of the first one's claim runs out.
+// Two workers share a table of batches. The first worker's claim expires, and the second worker takes
+// over.
 func Example_items() {
 	db, remove := openExample()
 	defer remove()

@@ -19,7 +19,7 @@ import (
 
 const hour = time.Hour
 
-// batches makes a table of n items with the keys 1 to n.
+// batches creates a table of n items with the keys 1 to n.
 func batches(t *testing.T, db database, n int) sqlfence.Items[int64] {
 	db.mustExec(t, `CREATE TABLE batch (id bigint PRIMARY KEY)`, `CREATE TABLE result (batch bigint, worker text)`)
 	db.mustExec(t, db.dialect.ItemColumns("batch", "id")...)
@@ -29,8 +29,8 @@ func batches(t *testing.T, db database, n int) sqlfence.Items[int64] {
 	return sqlfence.Items[int64]{Dialect: db.dialect, Table: "batch", Key: "id"}
 }
 
-// runOut ends the time of a claim.
-func (db database) runOut(t *testing.T, id int64) {
+// expire makes the claim of an item expire.
+func (db database) expire(t *testing.T, id int64) {
 	past := "0"
 	if db.dialect == sqlfence.PostgreSQL {
 		past = "'epoch'"
@@ -45,9 +45,8 @@ func keys[K any](items []sqlfence.Item[K]) (all []K) {
 	return all
 }
 
-// TestItems_Claim ensures that a claim takes what is open, no more than its limit,
-// and never what another has whose time has not run out.
-func TestItems_Claim(t *testing.T) {
+// Claim returns at most limit items, and never an item whose current claim has not expired.
+func TestItems_Claim_TakesOnlyAvailableItems(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		items := batches(t, db, 5)
 		claim := func(owner string, limit int, want ...int64) []sqlfence.Item[int64] {
@@ -64,7 +63,7 @@ func TestItems_Claim(t *testing.T) {
 			}
 			for _, item := range got {
 				if item.Until.Before(before.Add(hour)) || item.Until.After(time.Now().Add(hour)) {
-					t.Errorf("Until is %v, claimed at %v for an hour", item.Until, before)
+					t.Errorf("Until is %v for a claim made at %v, want an hour later", item.Until, before)
 				}
 			}
 			return got
@@ -76,16 +75,15 @@ func TestItems_Claim(t *testing.T) {
 		if a[0].Fence != 1 {
 			t.Errorf("the first claim has fence %d, want 1", a[0].Fence)
 		}
-		db.runOut(t, 2)
+		db.expire(t, 2)
 		if again := claim("d", 9, 2); again[0].Fence != 2 {
 			t.Errorf("the second claim has fence %d, want 2", again[0].Fence)
 		}
 	})
 }
 
-// TestItems_Claim_TTL ensures that the time of a claim is that of the database, to
-// the millisecond.
-func TestItems_Claim_TTL(t *testing.T) {
+// Claim stores the expiry time by the database's clock, in the unit that the database expects.
+func TestItems_Claim_StoresTheTTL(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		items := batches(t, db, 1)
 		if _, err := items.Claim(t.Context(), db, "a", 90*time.Second, 1); err != nil {
@@ -96,7 +94,7 @@ func TestItems_Claim_TTL(t *testing.T) {
 			left = `SELECT CAST(extract(epoch FROM lease_until - clock_timestamp()) * 1000 AS bigint) FROM batch`
 		}
 		if got := db.number(t, left); got > 90_000 || got < 60_000 {
-			t.Errorf("%d ms are left of 90 s", got)
+			t.Errorf("a claim for 90 s has %d ms left, want 60000 to 90000", got)
 		}
 	})
 }
@@ -112,7 +110,7 @@ func TestItems_LongestTTL_KeepsTheClaim(t *testing.T) {
 		}
 		got, err := items.Claim(t.Context(), db, "a", math.MaxInt64, 1)
 		if err != nil || len(got) != 1 {
-			t.Fatalf("claimed %v, %v", got, err)
+			t.Fatalf("Claim = %v, %v; want one item", got, err)
 		}
 		stillClaimed("Claim")
 		if _, err := items.Extend(t.Context(), db, got[0], math.MaxInt64); err != nil {
@@ -122,9 +120,9 @@ func TestItems_LongestTTL_KeepsTheClaim(t *testing.T) {
 	})
 }
 
-// TestItems_Until ensures that an owner is told to stop before another gets the row, to the
-// microsecond.
-func TestItems_Until(t *testing.T) {
+// Item.Until passes before another owner can claim the row, even if the TTL is not a whole number of
+// milliseconds.
+func TestItems_Until_PassesBeforeTheNextClaim(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		items := batches(t, db, 1)
 		claim := func(owner string) []sqlfence.Item[int64] {
@@ -141,16 +139,16 @@ func TestItems_Until(t *testing.T) {
 				next = claim("b")
 			}
 			if early := time.Until(first[0].Until); early > 0 || len(next) == 0 {
-				t.Fatalf("another has %v, %v before Until", next, early)
+				t.Fatalf("the next owner claimed %v with %v left before Until, want one item and no time left", next, early)
 			}
 			first = next
 		}
 	})
 }
 
-// TestItems_Extend_LateInTransaction ensures, with PostgreSQL, that the time of a claim
-// counts from the statement, and not from a transaction that began long before it.
-func TestItems_Extend_LateInTransaction(t *testing.T) {
+// In PostgreSQL, the TTL of an extension starts at the statement, not at the beginning of its
+// transaction.
+func TestItems_Extend_CountsFromTheStatement(t *testing.T) {
 	db := postgres(t)
 	items := batches(t, db, 1)
 	got, err := items.Claim(t.Context(), db, "a", hour, 1)
@@ -168,20 +166,20 @@ func TestItems_Extend_LateInTransaction(t *testing.T) {
 		return tx.QueryRowContext(t.Context(), `SELECT count(*) FROM batch WHERE lease_until >= now() + interval '1 hour 100 milliseconds'`).Scan(&late)
 	})
 	if err != nil || late != 1 {
-		t.Errorf("the time counts from the begin of the transaction (%v)", err)
+		t.Errorf("the TTL was not counted from the statement (error %v)", err)
 	}
 }
 
-// TestItems_Fence ensures that only the latest claim completes, extends or gives
-// back an item, and that a refusal says what became of it.
-func TestItems_Fence(t *testing.T) {
+// Only the latest claim can complete, extend or release an item. The error of a refusal says what has
+// happened to the item.
+func TestItems_OnlyTheLatestClaimChangesAnItem(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		items := batches(t, db, 1)
 		claim := func(owner string) sqlfence.Item[int64] {
 			t.Helper()
 			got, err := items.Claim(t.Context(), db, owner, hour, 1)
 			if err != nil || len(got) != 1 {
-				t.Fatalf("%s claimed %v, %v", owner, got, err)
+				t.Fatalf("%s claimed %v (error %v), want one item", owner, got, err)
 			}
 			return got[0]
 		}
@@ -195,45 +193,44 @@ func TestItems_Fence(t *testing.T) {
 		ctx := t.Context()
 
 		a := claim("a")
-		db.runOut(t, 1)
-		a, err := items.Extend(ctx, db, a, hour) // late, but nobody has come
+		db.expire(t, 1)
+		a, err := items.Extend(ctx, db, a, hour) // the claim has expired, but nobody has replaced it
 		if err != nil {
 			t.Fatal(err)
 		}
 		if none, err := items.Claim(ctx, db, "b", hour, 1); err != nil || len(none) != 0 {
-			t.Fatalf("after it was extended: %v, %v", none, err)
+			t.Fatalf("Claim after the extension = %v, %v; want no items", none, err)
 		}
-		db.runOut(t, 1)
+		db.expire(t, 1)
 		b := claim("b")
-		overtaken := sqlfence.ItemError{Table: "batch", Key: int64(1), Fence: 1, Now: 2, Owner: "b"}
-		refused("complete, overtaken", items.Complete(ctx, db, a), overtaken)
-		refused("release, overtaken", items.Release(ctx, db, a), overtaken)
+		replaced := sqlfence.ItemError{Table: "batch", Key: int64(1), Fence: 1, Now: 2, Owner: "b"}
+		refused("Complete of a replaced claim", items.Complete(ctx, db, a), replaced)
+		refused("Release of a replaced claim", items.Release(ctx, db, a), replaced)
 		_, err = items.Extend(ctx, db, a, hour)
-		refused("extend, overtaken", err, overtaken)
+		refused("Extend of a replaced claim", err, replaced)
 
 		if err := items.Release(ctx, db, b); err != nil {
 			t.Fatal(err)
 		}
-		refused("complete, given back", items.Complete(ctx, db, b),
+		refused("Complete after Release", items.Complete(ctx, db, b),
 			sqlfence.ItemError{Table: "batch", Key: int64(1), Fence: 2, Now: 2, Owner: "b"})
 		c := claim("c")
-		db.runOut(t, 1)
-		if err := items.Complete(ctx, db, c); err != nil { // late, but nobody has come
+		db.expire(t, 1)
+		if err := items.Complete(ctx, db, c); err != nil { // the claim has expired, but nobody has replaced it
 			t.Fatal(err)
 		}
-		refused("complete again", items.Complete(ctx, db, c),
+		refused("a second Complete", items.Complete(ctx, db, c),
 			sqlfence.ItemError{Table: "batch", Key: int64(1), Fence: 3, Now: 3, Owner: "c", Done: true})
 		if none, err := items.Claim(ctx, db, "d", hour, 1); err != nil || len(none) != 0 {
-			t.Errorf("of what is completed %v was claimed, %v", none, err)
+			t.Errorf("Claim after Complete = %v, %v; want no items", none, err)
 		}
 		db.mustExec(t, `DELETE FROM batch`)
-		refused("complete, deleted", items.Complete(ctx, db, c), sqlfence.ItemError{Table: "batch", Key: int64(1), Fence: 3})
+		refused("Complete of a deleted item", items.Complete(ctx, db, c), sqlfence.ItemError{Table: "batch", Key: int64(1), Fence: 3})
 	})
 }
 
-// TestItems_Names ensures that tables and columns may have any name, and that keys may
-// be texts.
-func TestItems_Names(t *testing.T) {
+// Tables and columns may have names that need quoting, and keys may be strings.
+func TestItems_SupportsAnyNameAndStringKeys(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		schema := map[sqlfence.Dialect]string{sqlfence.SQLite: "main.", sqlfence.PostgreSQL: "public."}[db.dialect]
 		items := sqlfence.Items[string]{Dialect: db.dialect, Table: schema + "order", Key: "the \"key\" of `a` $1 ?2"}
@@ -242,7 +239,7 @@ func TestItems_Names(t *testing.T) {
 		db.mustExec(t, "INSERT INTO \"order\" (\"the \"\"key\"\" of `a` $1 ?2\") VALUES ('x')")
 		got, err := items.Claim(t.Context(), db, "a", hour, 1)
 		if err != nil || len(got) != 1 || got[0].Key != "x" {
-			t.Fatalf("claimed %v, %v", got, err)
+			t.Fatalf("Claim = %v, %v; want the item x", got, err)
 		}
 		if _, err := items.Extend(t.Context(), db, got[0], hour); err != nil {
 			t.Error(err)
@@ -253,9 +250,8 @@ func TestItems_Names(t *testing.T) {
 	})
 }
 
-// TestItems_UnknownKey ensures that the name of a column that is not there is an error, and
-// that no row is touched.
-func TestItems_UnknownKey(t *testing.T) {
+// If the key column does not exist, every statement fails and no row changes.
+func TestItems_UnknownKeyColumn_Fails(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		items := batches(t, db, 5)
 		if _, err := items.Claim(t.Context(), db, "a", hour, 1); err != nil {
@@ -267,9 +263,9 @@ func TestItems_UnknownKey(t *testing.T) {
 		before := state()
 		items.Key = "batch_id"
 		if got, err := items.Claim(t.Context(), db, "b", hour, 1); err == nil {
-			t.Errorf("it claimed %v", got)
+			t.Errorf("Claim returned %v, want an error", got)
 		}
-		// As a string the name would be equal to itself.
+		// If SQLite read the unknown name as a string, this key would match every row.
 		named := sqlfence.Items[string]{Dialect: db.dialect, Table: "batch", Key: "batch_id"}
 		item := sqlfence.Item[string]{Key: "batch_id", Fence: 1}
 		if err := named.Complete(t.Context(), db, item); err == nil || errors.Is(err, sqlfence.ErrItemLost) {
@@ -278,16 +274,16 @@ func TestItems_UnknownKey(t *testing.T) {
 		columns := db.dialect.ItemColumns("result", "batch_id")
 		db.mustExec(t, columns[:4]...)
 		if _, err := db.ExecContext(t.Context(), columns[4]); err == nil {
-			t.Error("an index on it was made")
+			t.Error("an index on the unknown column was created, want an error")
 		}
 		if after := state(); before != 4 || after != before {
-			t.Errorf("%d rows are untouched, %d were, want 4", after, before)
+			t.Errorf("%d rows are unclaimed now and %d were before, want 4 both times", after, before)
 		}
 	})
 }
 
-// TestItems_Claim_SkipsLocked ensures, with PostgreSQL, that a claim does not wait
-// for one that is not yet committed, nor for a completion.
+// In PostgreSQL, Claim skips rows that an open transaction has claimed or completed, instead of waiting
+// for that transaction.
 func TestItems_Claim_SkipsLocked(t *testing.T) {
 	db := postgres(t)
 	items := batches(t, db, 3)
@@ -310,12 +306,11 @@ func TestItems_Claim_SkipsLocked(t *testing.T) {
 	defer cancel()
 	got, err := items.Claim(ctx, db, "c", hour, 3)
 	if err != nil || !slices.Equal(keys(got), []int64{3}) {
-		t.Errorf("beside an open transaction: %v, %v; want 3", got, err)
+		t.Errorf("Claim during an open transaction = %v, %v; want only item 3", got, err)
 	}
 }
 
-// TestItems_OneResultEach ensures that every item gets exactly one result, though
-// workers lose claims in the middle and try to complete them all the same.
+// Every item gets exactly one result, although workers lose claims and then still try to complete them.
 func TestItems_OneResultEach(t *testing.T) {
 	const n = 300
 	onEach(t, func(t *testing.T, db database) {
@@ -333,7 +328,7 @@ func TestItems_OneResultEach(t *testing.T) {
 		for w := range writers {
 			worker := fmt.Sprint("w", w)
 			all.Go(func() {
-				var paused []sqlfence.Item[int64] // claims of which this worker does not know that their time is over
+				var paused []sqlfence.Item[int64] // expired claims that this worker still considers valid
 				for {
 					got, err := items.Claim(t.Context(), db, worker, hour, 1+rand.IntN(4))
 					if err != nil {
@@ -345,7 +340,7 @@ func TestItems_OneResultEach(t *testing.T) {
 					}
 					for _, item := range got {
 						if rand.IntN(4) == 0 {
-							db.runOut(t, item.Key)
+							db.expire(t, item.Key)
 							paused = append(paused, item)
 						} else if err := complete(worker, item); err != nil {
 							t.Error(err)
@@ -367,7 +362,7 @@ func TestItems_OneResultEach(t *testing.T) {
 			t.Error("no claim was lost: inconclusive")
 		}
 		if results := db.number(t, `SELECT count(*) FROM result`); results != n {
-			t.Errorf("%d results for %d items", results, n)
+			t.Errorf("there are %d results for %d items, want one each", results, n)
 		}
 		if distinct := db.number(t, `SELECT count(DISTINCT batch) FROM result`); distinct != n {
 			t.Errorf("%d of %d items have a result", distinct, n)

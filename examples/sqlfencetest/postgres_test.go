@@ -18,27 +18,28 @@ import (
 	"time"
 )
 
-// postgresServer is a server of our own, reached by a socket in its folder only.
+// postgresServer is a server that the tests have started. It listens only on a Unix socket in its
+// directory.
 type postgresServer struct {
 	dir       string
-	databases atomic.Int64 // made so far
+	databases atomic.Int64 // number of databases and roles created so far
 
 	process *exec.Cmd
-	stdin   io.Closer // to close it stops the server
+	stdin   io.Closer // closing stdin stops the server
 }
 
-// shared is the server of all tests of one run.
+// shared is the server that all tests use.
 var shared struct {
 	once   sync.Once
 	server *postgresServer
 	err    error
 }
 
-// errNoPostgres: the server is not installed.
+// errNoPostgres reports that the server is not installed.
 var errNoPostgres = errors.New("PostgreSQL is not on this machine, neither in PATH nor in /usr/lib/postgresql")
 
-// startedPostgres gives the server of the tests, started by the first that asks.
-// Without the binaries the test is skipped, but never in CI.
+// startedPostgres returns the shared server, and starts it on the first call. If PostgreSQL is not
+// installed, the test is skipped, except in CI, where it fails.
 func startedPostgres(t *testing.T) *postgresServer {
 	t.Helper()
 	shared.once.Do(func() { shared.server, shared.err = startPostgres() })
@@ -59,14 +60,14 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// startPostgres makes a new cluster of databases and starts a server on it. It
-// does not flush its files: no test pulls the plug.
+// startPostgres initializes a data directory and starts a server on it. Fsync is off, because no test
+// simulates a power failure.
 func startPostgres() (*postgresServer, error) {
 	bin, err := postgresBinaries()
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "pg") // short, since the path of a socket has at most 100 bytes or so
+	dir, err := os.MkdirTemp("", "pg") // a socket's path is limited to about 100 bytes
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +82,8 @@ func startPostgres() (*postgresServer, error) {
 	if out, err := initdb.CombinedOutput(); err != nil {
 		return nil, errors.Join(fmt.Errorf("initdb: %w\n%s", err, out), os.RemoveAll(dir))
 	}
-	// The shell stops the server and clears up when its standard input ends, which
-	// happens however this process dies.
+	// The shell stops the server and removes the directory when its standard input is closed. That
+	// happens even if the test process is killed.
 	s.process = exec.Command("sh", "-c", `"$@" </dev/null & read -r _; kill -INT $!; wait $!; rm -rf "$0"`, dir,
 		filepath.Join(bin, "postgres"), "-D", data, "-k", dir, "-c", "listen_addresses=", "-c", "fsync=off",
 		"-c", "synchronous_commit=off", "-c", "full_page_writes=off")
@@ -95,15 +96,15 @@ func startPostgres() (*postgresServer, error) {
 	if err := s.process.Start(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	if err := s.answers(); err != nil {
+	if err := s.waitUntilReady(); err != nil {
 		s.stop()
 		return nil, fmt.Errorf("PostgreSQL does not start: %w\n%s", err, log.String())
 	}
 	return s, nil
 }
 
-// answers waits until the server takes connections.
-func (s *postgresServer) answers() error {
+// waitUntilReady waits until the server accepts connections.
+func (s *postgresServer) waitUntilReady() error {
 	db, err := sql.Open("pgx", s.dsn("postgres"))
 	if err != nil {
 		return err
@@ -124,12 +125,11 @@ func (s *postgresServer) dsn(database string) string {
 
 func (s *postgresServer) stop() {
 	s.stdin.Close()
-	_ = s.process.Wait() // the shell tells how the server ended, and that does not matter any more
+	_ = s.process.Wait() // the exit status no longer matters
 	_ = os.RemoveAll(s.dir)
 }
 
-// postgresBinaries finds the folder of the server's programs: Debian keeps them
-// out of PATH.
+// postgresBinaries returns the directory of the server's programs. Debian installs them outside PATH.
 func postgresBinaries() (string, error) {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if len(found) > 0 {
@@ -142,8 +142,8 @@ func postgresBinaries() (string, error) {
 	return filepath.Dir(path), nil
 }
 
-// unprivileged says as whom to run the server, which refuses to run as root, and
-// gives that user the folder.
+// unprivileged returns the credentials with which to run the server, which refuses to run as root. It
+// also makes that user the owner of dir.
 func unprivileged(dir string) (*syscall.SysProcAttr, error) {
 	if os.Getuid() != 0 {
 		return nil, nil

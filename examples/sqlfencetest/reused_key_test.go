@@ -80,7 +80,7 @@ func TestItems_RandomFences_RiseAmongOtherWorkers(t *testing.T) {
 		items := batches(t, db, 1)
 		previous := claimOne(t, db, items, "a")
 		for _, items.RandomFences = range []bool{true, true, false, true} {
-			db.runOut(t, 1)
+			db.expire(t, 1)
 			next := claimOne(t, db, items, "a")
 			if next.Fence <= previous.Fence {
 				t.Fatalf("fence %d follows fence %d", next.Fence, previous.Fence)

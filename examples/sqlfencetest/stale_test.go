@@ -16,13 +16,13 @@ import (
 	"leasehold/fence/sqlfence"
 )
 
-// writers at the same time.
+// writers is the number of concurrent writers.
 const writers = 8
 
 var transactions = flag.Int("transactions", 1000, "how many transactions the writers make on each database")
 
-// documents is what the writers write, and a history that the database itself
-// keeps of it: its order is the order in which the row was written.
+// documents creates the table that the writers update. A trigger records every update in the table
+// history, in the order in which each row was written.
 func documents(t *testing.T, db database) {
 	db.mustExec(t, db.dialect.FenceTable(),
 		`CREATE TABLE document (resource text PRIMARY KEY, token bigint NOT NULL)`)
@@ -48,8 +48,7 @@ func documents(t *testing.T, db database) {
 
 const resources = 4
 
-// staleWrites counts the writes in the history that came after one with a higher
-// token.
+// staleWrites counts the writes in the history that follow a write with a higher token.
 func staleWrites(t *testing.T, db database) int {
 	return db.number(t, `SELECT count(*) FROM (
 	  SELECT token, max(token) OVER (PARTITION BY resource ORDER BY seq
@@ -57,11 +56,11 @@ func staleWrites(t *testing.T, db database) int {
 	  WHERE token < highest`)
 }
 
-// outcome counts what became of the transactions.
+// outcome counts the accepted and the refused transactions.
 type outcome struct{ accepted, refused atomic.Int64 }
 
-// compete lets the writers make n transactions on a few resources, with tokens
-// that rise in the long run and are random within a window.
+// compete makes the writers run n transactions on a few resources. The tokens rise over time, but a
+// random offset puts nearby tokens out of order.
 func compete(t *testing.T, n int, write func(resource string, token uint64) error) *outcome {
 	t.Helper()
 	var o outcome
@@ -91,9 +90,8 @@ func compete(t *testing.T, n int, write func(resource string, token uint64) erro
 	return &o
 }
 
-// TestCheck_NeverStale ensures that of many transactions at the same time none
-// writes after one with a higher token, on every isolation level.
-func TestCheck_NeverStale(t *testing.T) {
+// At every isolation level, no concurrent transaction writes after a transaction with a higher token.
+func TestCheck_PreventsStaleWrites(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		levels := []sql.IsolationLevel{sql.LevelDefault}
 		if db.dialect == sqlfence.PostgreSQL {
@@ -128,19 +126,19 @@ func neverStale(t *testing.T, db database, level sql.IsolationLevel) {
 		t.Errorf("%d stale writes, want none", stale)
 	}
 	if got := db.number(t, `SELECT count(*) FROM history`); int64(got) != o.accepted.Load() {
-		t.Errorf("%d writes in the history, %d were accepted", got, o.accepted.Load())
+		t.Errorf("the history has %d writes, want the %d that were accepted", got, o.accepted.Load())
 	}
 	if got := db.number(t, `SELECT count(*) FROM document JOIN fence USING (resource) WHERE document.token = fence.token`); got != resources {
 		t.Errorf("%d resources have the mark of their last write, want %d", got, resources)
 	}
 	least := int64(*transactions / 10)
 	if o.accepted.Load() < least || o.refused.Load() < least {
-		t.Error("too one-sided to show anything")
+		t.Error("inconclusive: fewer than a tenth of the transactions were accepted, or fewer than a tenth refused")
 	}
 }
 
-// TestCheckThenWrite_IsStale ensures that the test above would see stale
-// writes: the usual way, to read the token, to compare, and then to write, makes some.
+// This test shows that TestCheck_PreventsStaleWrites can detect stale writes. Reading the token,
+// comparing it and then writing in a separate transaction does produce them.
 func TestCheckThenWrite_IsStale(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		documents(t, db)
@@ -166,9 +164,8 @@ func TestCheckThenWrite_IsStale(t *testing.T) {
 	})
 }
 
-// TestInTx_Repeats ensures that a transaction that collided is run again as a
-// whole, and that the end of the context ends that.
-func TestInTx_Repeats(t *testing.T) {
+// InTx retries the whole transaction after a conflict, and stops retrying when the context ends.
+func TestInTx_RetriesUntilTheContextEnds(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		documents(t, db)
 		runs := 0
@@ -188,7 +185,7 @@ func TestInTx_Repeats(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		err = sqlfence.InTx(ctx, db.DB, nil, func(*sql.Tx) error { cancel(); return sqlfence.ErrRetry })
 		if !errors.Is(err, context.Canceled) || !errors.Is(err, sqlfence.ErrRetry) {
-			t.Errorf("after the context had ended: %v", err)
+			t.Errorf("InTx with a cancelled context = %v, want both Canceled and ErrRetry", err)
 		}
 	})
 }

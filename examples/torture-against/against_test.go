@@ -10,7 +10,7 @@ import (
 	"leasehold/torture/check"
 )
 
-// serve starts a Redis in this process.
+// serve starts a Redis server in this process.
 func serve(t *testing.T) (endpoint string) {
 	t.Helper()
 	s, err := localredis.Start("127.0.0.1:0")
@@ -21,9 +21,9 @@ func serve(t *testing.T) (endpoint string) {
 	return s.Address()
 }
 
-// A Redis that forgets nothing holds, and one that forgets is found out: tokens begin
-// anew, and what was held is free.
-func TestRun_Redis(t *testing.T) {
+// The checker accepts a Redis server that keeps its data. It finds violations if the server loses its
+// data, because tokens then start again and held locks become free.
+func TestRun_Redis_DetectsDataLoss(t *testing.T) {
 	for name, test := range map[string]struct {
 		forget time.Duration
 		want   check.Verdict
@@ -47,7 +47,7 @@ func TestRun_Redis(t *testing.T) {
 			}
 			for _, id := range []string{"P3", "P4", "P5b"} {
 				if report.Of(id).Status != check.Violated {
-					t.Errorf("%s is not found to be violated\n%s", id, &text)
+					t.Errorf("the report does not show a violation of %s\n%s", id, &text)
 				}
 			}
 		})

@@ -212,7 +212,7 @@ func (w wrongSolution) expect(t *testing.T, r result) {
 	}
 }
 
-// A rule that no wrong solution breaks may have no test in the check.
+// If no wrong solution breaks a rule, nothing shows that the check tests that rule.
 func TestEveryRuleIsBrokenByAWrongSolution(t *testing.T) {
 	readmes, _ := filepath.Glob("../[1-4]-*/README.md") // exercise 5 has goals instead of rules
 	if len(readmes) < 4 {
