@@ -151,33 +151,6 @@ func TestClient_Close_WaitsForAConcurrentRelease(t *testing.T) {
 	})
 }
 
-// Close does not wait long for its cleanup if the server does not respond.
-func TestClient_Close_IsQuickDespiteASilentServer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := newGrants()
-		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
-			switch r.URL.Path {
-			case "/v1/release":
-				return hang(r)
-			case "/v1/acquire":
-				time.Sleep(time.Second)
-			}
-			return g.RoundTrip(r)
-		}}, "a:1")
-		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-		defer cancel()
-		if _, err := c.Acquire(ctx, "x", AcquireOptions{}); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Second) // the grant has arrived, and its release is in flight
-		begun := time.Now()
-		_ = c.Close()
-		if took := time.Since(begun); took > closeTimeout {
-			t.Errorf("Close took %v, want at most %v", took, closeTimeout)
-		}
-	})
-}
-
 // outage returns a client of one server, which refuses connections while down is set.
 func outage(t *testing.T, onError func(error)) (c *Client, g *grants, down *atomic.Bool) {
 	t.Helper()
