@@ -15,13 +15,13 @@ func (m *model) checkAgrees(t tester, table *lease.Table, r lease.Result, want v
 		t.Fatalf("index %d: the result shows lease %+v, the table has %+v", r.Entry.Index, r.Lease, l)
 	}
 	if r.Register != nil && r.Register != table.Register(r.Register.Name) {
-		t.Fatalf("index %d: the result shows register %+v, the table has another", r.Entry.Index, r.Register)
+		t.Fatalf("index %d: the result shows register %+v, which is not the register in the table", r.Entry.Index, r.Register)
 	}
 	if table.ClusterID() != m.cluster {
-		t.Fatalf("cluster id %q, the model says %q", table.ClusterID(), m.cluster)
+		t.Fatalf("the table has cluster ID %q, the model has %q", table.ClusterID(), m.cluster)
 	}
 	if table.Applied() != r.Entry {
-		t.Fatalf("applied %+v after entry %+v", table.Applied(), r.Entry)
+		t.Fatalf("the table's applied entry is %+v, want %+v", table.Applied(), r.Entry)
 	}
 	m.checkLeases(t, table)
 	m.checkQueues(t, table)
@@ -80,7 +80,7 @@ func (m *model) checkQueues(t tester, table *lease.Table) {
 		for w := range table.WaitersOf(name) {
 			got = append(got, *w)
 			if table.Waiting(w.Name, w.Holder, w.RequestID) != w {
-				t.Fatalf("index %d: %+v is in the queue and is not found by its request", index, w)
+				t.Fatalf("index %d: %+v is in the queue, but Waiting does not find it by its request", index, w)
 			}
 		}
 		if want := m.queues[name]; !slices.Equal(got, want) {
@@ -88,7 +88,7 @@ func (m *model) checkQueues(t tester, table *lease.Table) {
 		}
 		total += len(got)
 		if g, held := m.held[name]; held && table.Waiting(name, g.Holder, g.RequestID) != nil {
-			t.Fatalf("index %d: the request that holds %s waits as well", index, name)
+			t.Fatalf("index %d: the request that holds %s is also in its queue", index, name)
 		}
 	}
 	if table.Waiters() != total {
@@ -118,7 +118,7 @@ func (m *model) checkEnded(t tester, table *lease.Table) {
 	i := 0
 	for e := range table.Ended() {
 		if i >= len(kept) || *e != kept[i] {
-			t.Fatalf("index %d: ended grant %d is %+v, the model has %d of them", index, i, e, len(kept))
+			t.Fatalf("index %d: ended grant %d is %+v, which is not at that position among the model's %d ended grants", index, i, e, len(kept))
 		}
 		last[e.Name] = e
 		i++
@@ -128,7 +128,7 @@ func (m *model) checkEnded(t tester, table *lease.Table) {
 	}
 	for _, name := range modelNames {
 		if got := table.LastEnded(name); got != last[name] {
-			t.Fatalf("index %d: last end of %s is %+v, want %+v", index, name, got, last[name])
+			t.Fatalf("index %d: the last ended grant of %s is %+v, want %+v", index, name, got, last[name])
 		}
 	}
 }

@@ -18,7 +18,7 @@ func filled(n int) (*lease.Table, lease.Entry) {
 	return table, e
 }
 
-// BenchmarkTable_AcquireRelease measures two entries beside 100,000 leases.
+// BenchmarkTable_AcquireRelease measures an acquire and its release in a table of 100,000 leases.
 func BenchmarkTable_AcquireRelease(b *testing.B) {
 	table, e := filled(benchLeases)
 	b.ReportAllocs()
@@ -51,8 +51,8 @@ func BenchmarkTable_Renew(b *testing.B) {
 	}
 }
 
-// BenchmarkTable_Renew_AfterSnapshot measures a renewal when each meets a fresh
-// snapshot and so has to copy its path in the tree: the worst case.
+// BenchmarkTable_Renew_AfterSnapshot measures the worst case of a renewal: it follows a snapshot,
+// so it must copy its path in the copy-on-write tree.
 func BenchmarkTable_Renew_AfterSnapshot(b *testing.B) {
 	table, e := filled(benchLeases)
 	l := table.Get(fillName(benchLeases / 2))
@@ -64,7 +64,8 @@ func BenchmarkTable_Renew_AfterSnapshot(b *testing.B) {
 	}
 }
 
-// BenchmarkTable_Snapshot must not depend on the number of leases.
+// BenchmarkTable_Snapshot measures taking a snapshot. The time should not depend on the number of
+// leases.
 func BenchmarkTable_Snapshot(b *testing.B) {
 	for _, n := range []int{0, 1_000, benchLeases} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -77,7 +78,7 @@ func BenchmarkTable_Snapshot(b *testing.B) {
 	}
 }
 
-// BenchmarkTable_Hash measures what a node pays to publish its hash.
+// BenchmarkTable_Hash measures the cost of reading the state hash.
 func BenchmarkTable_Hash(b *testing.B) {
 	table, _ := filled(benchLeases)
 	b.ReportAllocs()
@@ -86,7 +87,7 @@ func BenchmarkTable_Hash(b *testing.B) {
 	}
 }
 
-// BenchmarkTable_Memory reports what a lease costs, strings included.
+// BenchmarkTable_Memory reports the bytes of memory per lease, including its strings.
 func BenchmarkTable_Memory(b *testing.B) {
 	live := func() uint64 {
 		runtime.GC()

@@ -9,7 +9,7 @@ import (
 	"leasehold/lease"
 )
 
-// TestCheckReason ensures that a reason is 1 to 255 bytes that a person can read.
+// A reason must be 1 to 255 bytes of printable text.
 func TestCheckReason(t *testing.T) {
 	runChecks(t, "reason", "1 to 255 bytes", lease.CheckReason, []check{
 		{"one byte", "x", true},
@@ -27,13 +27,13 @@ func TestCheckReason(t *testing.T) {
 	})
 }
 
-// checkField ensures that an error is about that field, or nil if the field is
+// checkField checks that err is a FieldError about the given field, or that err is nil if field is
 // empty.
 func checkField(t *testing.T, what, field string, err error) {
 	t.Helper()
 	if field == "" {
 		if err != nil {
-			t.Errorf("%s: is refused: %v", what, err)
+			t.Errorf("%s: got %v, want no error", what, err)
 		}
 		return
 	}
@@ -43,13 +43,13 @@ func checkField(t *testing.T, what, field string, err error) {
 	}
 }
 
-// TestAcquire_Check ensures that each field of an acquire is held to its bounds,
-// and that a refusal names it as clients write it.
+// Check enforces the limits of each field of an acquire, and its error names the field as the JSON
+// API spells it.
 func TestAcquire_Check(t *testing.T) {
 	for _, tc := range []struct {
 		what   string
 		change func(*lease.Acquire)
-		field  string // that is refused, empty if none is
+		field  string // the invalid field, or empty if the command is valid
 	}{
 		{"plain", func(*lease.Acquire) {}, ""},
 		{"longest wait", func(c *lease.Acquire) { c.Wait = 10 * time.Minute }, ""},
@@ -74,7 +74,7 @@ func TestAcquire_Check(t *testing.T) {
 	}
 }
 
-// TestRevoke_Check ensures that a revoke has the name of a lease and a reason.
+// A revoke needs a lease name and a reason.
 func TestRevoke_Check(t *testing.T) {
 	for _, tc := range []struct {
 		what    string
@@ -89,8 +89,7 @@ func TestRevoke_Check(t *testing.T) {
 	}
 }
 
-// TestWrite_Check ensures that a write is held to the bounds of names and values,
-// and that one that names a lease has a token.
+// A write needs a valid register name and value. A write that names a lease also needs a token.
 func TestWrite_Check(t *testing.T) {
 	long := strings.Repeat("v", lease.MaxValueLen+1)
 	for _, tc := range []struct {
@@ -113,7 +112,8 @@ func TestWrite_Check(t *testing.T) {
 	}
 }
 
-// Nobody can write a reason that reads as if another had signed it.
+// ReadReason separates a revoke's reason from the operator's signature. A client cannot forge a
+// signature by including one in its reason.
 func TestReadReason(t *testing.T) {
 	for _, c := range []struct{ text, reason, by string }{
 		{lease.SignedReason("it hangs", "ops"), "it hangs", "ops"},
@@ -126,6 +126,6 @@ func TestReadReason(t *testing.T) {
 		}
 	}
 	if lease.CheckReason(lease.SignedReason("it hangs", "ops")) == nil {
-		t.Error("a client can send a reason that is signed already")
+		t.Error("CheckReason accepted a reason that already contains a signature")
 	}
 }

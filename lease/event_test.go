@@ -9,8 +9,7 @@ import (
 	"leasehold/lease"
 )
 
-// TestEvent_Why ensures that every kind of event and every refusal says why it
-// happened, in a sentence that a student can read.
+// Why explains every kind of event and every cause of a refusal in one sentence.
 func TestEvent_Why(t *testing.T) {
 	refused := func(cause error, token, other uint64) lease.Event {
 		return lease.Event{Index: 9, Term: 2, Kind: lease.KindRefused, Name: "a", Holder: "alice", Token: token, Cause: cause, Other: other}
@@ -66,24 +65,22 @@ func TestEvent_Why(t *testing.T) {
 		}
 	}
 	if len(seen) != 13 {
-		t.Errorf("%d kinds of events were asked for their reason, want all 13", len(seen))
+		t.Errorf("the cases cover %d kinds of events, want all 13", len(seen))
 	}
 }
 
-// TestEvent_Why_IsInventedForNothing ensures that an unknown kind or cause gets
-// no reason rather than a wrong one.
-func TestEvent_Why_IsInventedForNothing(t *testing.T) {
+// For an unknown kind or cause, Why returns no explanation rather than a wrong one.
+func TestEvent_Why_IsEmptyForUnknownKindOrCause(t *testing.T) {
 	for _, e := range []lease.Event{{Kind: "unheard of"}, {Kind: lease.KindRefused, Cause: errors.New("other")}} {
 		if got := e.Why(); got != "" {
-			t.Errorf("%+v: got %q", e, got)
+			t.Errorf("Why of %+v: got %q, want an empty string", e, got)
 		}
 	}
 }
 
-// TestTable_Events_NameWhatTheyAreAbout ensures that the events of a hand-over, of
-// a lock delay and of a queue carry what a reader needs to follow one client:
-// holder, request, token and place.
-func TestTable_Events_NameWhatTheyAreAbout(t *testing.T) {
+// The events of a handover, a lock delay and a queue contain what a reader needs to follow one
+// client: the holder, the request ID, the token and the queue position.
+func TestTable_Events_IdentifyHolderRequestAndToken(t *testing.T) {
 	l := newLog(t)
 	alice := l.apply(lease.Acquire{Name: "a", Holder: "alice", RequestID: "a1", TTL: time.Second, LockDelay: 3 * time.Second}).Entry.Index
 	queued := l.apply(lease.Acquire{Name: "a", Holder: "bob", RequestID: "b1", TTL: time.Second, Wait: time.Second})

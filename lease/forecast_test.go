@@ -102,7 +102,7 @@ func TestForecast_AgreesWithTable_WithSlots(t *testing.T) {
 	}
 }
 
-func TestMaxGrowth_IsThatOfTheLargestWaiter(t *testing.T) {
+func TestMaxGrowth_EqualsSizeOfLargestWaiter(t *testing.T) {
 	c := lease.Acquire{
 		Name: strings.Repeat("n", lease.MaxNameLen), Holder: strings.Repeat("h", lease.MaxHolderLen), RequestID: "first",
 		Value: strings.Repeat("v", lease.MaxValueLen), TTL: time.Second, Wait: time.Second,

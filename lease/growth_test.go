@@ -9,10 +9,10 @@ import (
 	"leasehold/lease"
 )
 
-// comeAndGo lets names appear in every way there is and be free again: released,
-// expired with and without a lock delay, revoked, with acquires that were refused
-// and waiters that gave up or got their turn.
-func comeAndGo(t *testing.T, table *lease.Table, e *lease.Entry, from, to int) {
+// acquireAndFree acquires the leases numbered from up to (but excluding) to, and frees them in every
+// possible way: by a release, an expiry or a revoke, with or without a lock delay. Each lease also
+// has a refused acquire, and a waiter that either gives up or is granted the lease.
+func acquireAndFree(t *testing.T, table *lease.Table, e *lease.Entry, from, to int) {
 	t.Helper()
 	apply := func(c lease.Command, want error) uint64 {
 		e.Index++
@@ -26,7 +26,7 @@ func comeAndGo(t *testing.T, table *lease.Table, e *lease.Entry, from, to int) {
 		token := apply(lease.Acquire{Name: name, Holder: "alice", RequestID: fresh, TTL: time.Second, LockDelay: time.Duration(i%2) * time.Second}, nil)
 		apply(lease.Acquire{Name: name, Holder: "bob", RequestID: fresh, TTL: time.Second}, lease.ErrHeld)
 		place := apply(lease.Acquire{Name: name, Holder: "carol", RequestID: fresh, TTL: time.Second, Wait: time.Second}, nil)
-		if i%8 == 0 { // the waiter has its turn
+		if i%8 == 0 { // the waiter is granted the lease
 			token = apply(lease.Release{Name: name, Holder: "alice", Token: token}, nil)
 			apply(lease.Release{Name: name, Holder: "carol", Token: token}, nil)
 			continue
@@ -47,7 +47,7 @@ func comeAndGo(t *testing.T, table *lease.Table, e *lease.Entry, from, to int) {
 	}
 }
 
-// heap is how much memory is in use.
+// heap returns the number of heap bytes in use after garbage collection.
 func heap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
@@ -56,29 +56,29 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// TestTable_FreedNamesCostNothing ensures that 50,000 names that came and went
-// leave a table as small as before, in its records and in memory. The ring of
-// ended grants is full from the beginning.
+// Acquiring and freeing 50,000 distinct names leaves no records in the table and does not increase
+// its memory use. The test first fills the ring of ended grants, so that the ring's growth is not
+// counted.
 func TestTable_FreedNamesCostNothing(t *testing.T) {
 	names := 50_000
 	if testing.Short() {
 		names = 5000
 	}
 	table, e := &lease.Table{}, lease.Entry{Term: 1, At: 1000}
-	comeAndGo(t, table, &e, 0, 2*lease.EndedKept)
+	acquireAndFree(t, table, &e, 0, 2*lease.EndedKept)
 	before := heap()
-	comeAndGo(t, table, &e, 10_000, 10_000+names)
+	acquireAndFree(t, table, &e, 10_000, 10_000+names)
 	grown := heap() - before
 
 	t.Logf("the table has grown by %d bytes", grown)
-	// A record that stays behind for each name costs more than 100 bytes each. The
-	// maps of the ring move the heap too, by some 130,000 bytes in all.
+	// A leaked record would cost more than 100 bytes per name. The limit leaves room for the ring's
+	// maps, which change the heap size by about 130,000 bytes in total.
 	if limit := int64(names) * 60; grown > limit {
 		t.Errorf("the table has grown by %d bytes, want at most %d", grown, limit)
 	}
 	s := table.Snapshot()
 	if s.Leases != 0 || s.Waiters != 0 || s.Registers != 0 || table.Len() != 0 || table.Waiters() != 0 {
-		t.Errorf("left over: %+v", s.Header)
+		t.Errorf("the table is not empty after all names were freed: %+v", s.Header)
 	}
 	kept := 0
 	for range s.Ended() {
@@ -89,11 +89,11 @@ func TestTable_FreedNamesCostNothing(t *testing.T) {
 	}
 	checkRebuilds(t, table)
 
-	// The names are as good as new, and tokens have gone on.
+	// A freed name can be acquired again, and its token does not start over.
 	e.Index++
 	r := table.Apply(e, lease.Acquire{Name: "jobs/00010000", Holder: "bob", RequestID: "r1", TTL: time.Second})
 	if r.Err != nil || r.Lease.Grant.Token != e.Index {
-		t.Errorf("a freed name: got %v and %+v, want token %d", r.Err, r.Lease, e.Index)
+		t.Errorf("acquire of a freed name: got %v and %+v, want token %d", r.Err, r.Lease, e.Index)
 	}
 	runtime.KeepAlive(table)
 }

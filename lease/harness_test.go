@@ -10,18 +10,18 @@ import (
 	"leasehold/lease"
 )
 
-// tester is what both *testing.T and *rapid.T offer.
+// tester is the common subset of *testing.T and *rapid.T.
 type tester interface {
 	Helper()
 	Fatalf(format string, args ...any)
 }
 
-// log feeds commands to a table at rising indexes and checks after each of them
-// what must hold after any entry.
+// log applies commands to a table at increasing indexes, and checks the invariants after each
+// command.
 type log struct {
 	t     tester
 	table *lease.Table
-	entry lease.Entry // the next one
+	entry lease.Entry // the next entry
 	kept  promises
 }
 
@@ -41,14 +41,15 @@ func (l *log) apply(c lease.Command) lease.Result {
 	l.kept.check(l.t, l.table, r)
 	if !changes(r) {
 		if after := contents(l.table); after != before {
-			l.t.Fatalf("index %d: %#v changed nothing, says its result, but the table went from\n%sto\n%s", e.Index, c, before, after)
+			l.t.Fatalf("index %d: the result of %#v reports no change, but the table changed from\n%sto\n%s", e.Index, c, before, after)
 		}
 	}
 	checkRebuilds(l.t, l.table)
 	return r
 }
 
-// acquire makes a grant that the test takes for granted, and returns its token.
+// acquire acquires a lease and returns its token. It fails the test unless the result is a new
+// grant.
 func (l *log) acquire(name, holder, request string) uint64 {
 	l.t.Helper()
 	r := l.apply(lease.Acquire{Name: name, Holder: holder, RequestID: request, TTL: 5 * time.Second})
@@ -75,27 +76,26 @@ func (l *log) churn(n int, name string) {
 	}
 }
 
-// wait puts a request into the queue of a lease that somebody holds, or that is
-// cooling, and returns its place.
+// wait queues a request for a lease that is held or cooling, and returns the waiter's Place.
 func (l *log) wait(name, holder, request string) uint64 {
 	l.t.Helper()
 	r := l.apply(lease.Acquire{Name: name, Holder: holder, RequestID: request, TTL: 5 * time.Second, Wait: time.Minute})
 	if r.Err != nil || r.Replayed || r.Waiter == nil {
-		l.t.Fatalf("waiting acquire of %s by %s: got %v, replayed %v, waiter %+v, want a new place", name, holder, r.Err, r.Replayed, r.Waiter)
+		l.t.Fatalf("waiting acquire of %s by %s: got %v, replayed %v, waiter %+v, want a new waiter", name, holder, r.Err, r.Replayed, r.Waiter)
 	}
 	return r.Waiter.Place
 }
 
-// changes says whether an entry with this result may have changed more than the
-// applied index. A write does even if it is refused: the register counts it. A
-// grant that is asked for again is known to be taken from then on.
+// changes reports whether an entry with this result may have changed more than the applied index. A
+// refused write is a change, because the register counts it. So is a retried acquire that returns
+// its grant, because it can set Grant.Taken.
 func changes(r lease.Result) bool {
-	retold := r.Replayed && r.Waiter == nil
-	return r.Register != nil || retold || r.Err == nil && !r.Replayed && !r.Already
+	replayedGrant := r.Replayed && r.Waiter == nil
+	return r.Register != nil || replayedGrant || r.Err == nil && !r.Replayed && !r.Already
 }
 
-// stories are the events that one entry can have, in their order.
-var stories = []string{
+// eventSequences lists the sequences of event kinds that a single entry can produce.
+var eventSequences = []string{
 	"leader", "granted", "renewed", "queued", "abandoned", "written", "refused",
 	"released", "released granted",
 	"expired", "expired granted", "expired cooling",
@@ -104,7 +104,7 @@ var stories = []string{
 	"reopened", "reopened granted",
 }
 
-// kinds are the kinds of the events of a result, in their order.
+// kinds returns the kinds of a result's events in order, separated by spaces.
 func kinds(r lease.Result) string {
 	var kinds []string
 	for _, ev := range r.Events {
@@ -113,62 +113,62 @@ func kinds(r lease.Result) string {
 	return strings.Join(kinds, " ")
 }
 
-// checkResult checks what must hold of the result of any entry: its token is its
-// index, its events tell a story that there is, and the rest of it agrees with
-// them.
+// checkResult checks the invariants of every result: a new token equals the entry's index, the
+// events form one of the eventSequences, and the other fields agree with the events.
 func checkResult(t tester, r lease.Result, e lease.Entry) {
 	t.Helper()
 	if r.Entry != e {
-		t.Fatalf("result of entry %+v says it is of %+v", e, r.Entry)
+		t.Fatalf("applied entry %+v, but the result names entry %+v", e, r.Entry)
 	}
-	if r.Each != nil { // many renewals: each has a result of its own
+	if r.Each != nil { // RenewMany has one result per renewal
 		checkEach(t, r)
 		return
 	}
-	story := kinds(r)
+	sequence := kinds(r)
 	if r.Replayed || r.Already {
-		if story != "" || r.Err != nil {
-			t.Fatalf("index %d: a repeated request came to %v and has the events %q", e.Index, r.Err, story)
+		if sequence != "" || r.Err != nil {
+			t.Fatalf("index %d: a repeated request returned %v and the events %q, want no error and no events", e.Index, r.Err, sequence)
 		}
 		return
 	}
-	if !slices.Contains(stories, story) {
-		t.Fatalf("index %d: no entry has the events %q", e.Index, story)
+	if !slices.Contains(eventSequences, sequence) {
+		t.Fatalf("index %d: the events %q are not a valid sequence for one entry", e.Index, sequence)
 	}
-	if (r.Err != nil) != (story == "refused") {
-		t.Fatalf("index %d: error %v with the events %q", e.Index, r.Err, story)
+	if (r.Err != nil) != (sequence == "refused") {
+		t.Fatalf("index %d: error %v with the events %q", e.Index, r.Err, sequence)
 	}
-	first, _, _ := strings.Cut(story, " ")
+	first, _, _ := strings.Cut(sequence, " ")
 	ends := slices.Contains([]string{"released", "expired", "revoked", "reclaimed"}, first)
 	if r.Err == nil && (r.Ended != nil) != ends {
-		t.Fatalf("index %d: ended %+v with the events %q", e.Index, r.Ended, story)
+		t.Fatalf("index %d: ended %+v with the events %q", e.Index, r.Ended, sequence)
 	}
-	if (r.Waiter != nil) != (story == "queued" || story == "abandoned") {
-		t.Fatalf("index %d: waiter %+v with the events %q", e.Index, r.Waiter, story)
+	if (r.Waiter != nil) != (sequence == "queued" || sequence == "abandoned") {
+		t.Fatalf("index %d: waiter %+v with the events %q", e.Index, r.Waiter, sequence)
 	}
 	for _, ev := range r.Events {
 		if ev.Index != e.Index || ev.Term != e.Term || ev.At != e.At {
-			t.Fatalf("event %+v of entry %+v has another entry", ev, e)
+			t.Fatalf("event %+v does not have the index, term and time of its entry %+v", ev, e)
 		}
 		if ev.Why() == "" {
-			t.Fatalf("event %+v does not say why", ev)
+			t.Fatalf("event %+v has no explanation", ev)
 		}
 		if ev.Register != (r.Register != nil) {
-			t.Fatalf("event %+v is about a lease or about a register, and the register of the result is %+v", ev, r.Register)
+			t.Fatalf("the Register flag of event %+v disagrees with the result's register %+v", ev, r.Register)
 		}
 		if name := ev.Name; ev.Kind != lease.KindLeader && !ev.Register && name != r.For(name).Name || ev.Register && name != r.Register.Name {
-			t.Fatalf("event %+v has another name than its result %+v", ev, r)
+			t.Fatalf("event %+v and its result %+v have different names", ev, r)
 		}
 		if ev.Kind == lease.KindGranted {
 			if g := r.For(ev.Name).Lease.Grant; ev.Token != e.Index || g.Token != e.Index || ev.Holder != g.Holder || ev.RequestID != g.RequestID {
-				t.Fatalf("event %+v at index %d, and the grant is %+v", ev, e.Index, g)
+				t.Fatalf("event %+v at index %d does not match the grant %+v", ev, e.Index, g)
 			}
 		}
 	}
 }
 
-// checkRebuilds checks that a snapshot of the table makes an equal table, and so
-// that the hash that was kept entry by entry is the hash of what is there.
+// checkRebuilds restores a table from its snapshot, checks that the two tables are equal, and
+// returns the restored table. This also shows that the incrementally updated hash matches the
+// contents.
 func checkRebuilds(t tester, table *lease.Table) *lease.Table {
 	t.Helper()
 	s := table.Snapshot()
@@ -177,15 +177,15 @@ func checkRebuilds(t tester, table *lease.Table) *lease.Table {
 		t.Fatalf("the snapshot at index %d does not restore: %v", s.Applied.Index, err)
 	}
 	if got, want := contents(again), contents(table); got != want {
-		t.Fatalf("restored from its snapshot the table has\n%swhere it had\n%s", got, want)
+		t.Fatalf("the restored table has\n%sbut the original has\n%s", got, want)
 	}
 	if got, want := again.Hash(), table.Hash(); got != want {
-		t.Fatalf("restored from its snapshot the table has hash %x, it had %x", got, want)
+		t.Fatalf("the restored table has hash %x, want %x", got, want)
 	}
 	return again
 }
 
-// contents writes out the whole state but for the applied entry.
+// contents formats the whole state, except for the applied entry.
 func contents(table *lease.Table) string {
 	return snapshotContents(table.Snapshot())
 }
@@ -219,8 +219,7 @@ func snapshotContents(s *lease.Snapshot) string {
 	return b.String()
 }
 
-// names lists the leases that are not free in the order in which the table gives
-// them.
+// names lists the leases that are not free, in the order of Table.Ascend.
 func names(table *lease.Table) []string {
 	var names []string
 	for l := range table.Ascend("") {
@@ -232,7 +231,7 @@ func names(table *lease.Table) []string {
 	return names
 }
 
-// wantErr fails the test unless the entry came to err.
+// wantErr fails the test unless the result's error is err.
 func wantErr(t *testing.T, r lease.Result, err error) {
 	t.Helper()
 	if r.Err != err {
@@ -248,6 +247,6 @@ func checkEach(t tester, r lease.Result) {
 		events = append(events, one.Events...)
 	}
 	if fmt.Sprint(events) != fmt.Sprint(r.Events) {
-		t.Fatalf("index %d: the events %+v are not those of its parts", r.Entry.Index, r.Events)
+		t.Fatalf("index %d: the events %+v differ from the events of the individual renewals", r.Entry.Index, r.Events)
 	}
 }

@@ -13,7 +13,7 @@ func TestTable_Hash_SeesEveryField(t *testing.T) {
 	type setup struct {
 		lead    lease.Lead
 		acquire lease.Acquire
-		entry   lease.Entry // of the acquire
+		entry   lease.Entry // the entry of the acquire
 		release bool
 	}
 	build := func(change func(*setup)) uint64 {
@@ -31,7 +31,7 @@ func TestTable_Hash_SeesEveryField(t *testing.T) {
 		if s.release {
 			table.Apply(lease.Entry{Index: 9, Term: 1, At: 300}, lease.Release{Name: "a", Holder: s.acquire.Holder, Token: s.entry.Index})
 		} else {
-			// The last entry is the same in all of them.
+			// Every variant must end with the same entry, which is part of the hash.
 			table.Apply(lease.Entry{Index: 9, Term: 1, At: 300}, lease.Renew{Name: "x"})
 		}
 		return table.Hash()
@@ -64,7 +64,7 @@ func TestTable_Hash_SeesEveryField(t *testing.T) {
 		}
 		seen[h] = what
 		if h != build(change) {
-			t.Errorf("%q has a new hash each time", what)
+			t.Errorf("%q: building the same state twice gave different hashes", what)
 		}
 	}
 	if seen[build(nil)] != "nothing" {
@@ -72,12 +72,12 @@ func TestTable_Hash_SeesEveryField(t *testing.T) {
 	}
 }
 
-// TestTable_Hash_SeesWaitersAndRegisters ensures the same of the fields of a
-// waiter, a lock delay, a register and its writes, and of the order of a queue.
+// The hash depends on the fields of a waiter, a lock delay, a register and its writes, and on the
+// order of a queue.
 func TestTable_Hash_SeesWaitersAndRegisters(t *testing.T) {
 	type setup struct {
 		first, second lease.Acquire
-		at            int64 // of the second
+		at            int64 // wall time of the second waiter's entry
 		revoke        lease.Revoke
 		delay         time.Duration
 		writes        []lease.Write
@@ -140,10 +140,9 @@ func TestTable_Hash_SeesWaitersAndRegisters(t *testing.T) {
 	}
 }
 
-// TestTable_Hash_IsWholeAgainWhenAllIsGone ensures that every record that goes
-// takes its share of the hash with it: once all leases are free the hash is that
-// of a table which has seen the same ends and nothing else.
-func TestTable_Hash_IsWholeAgainWhenAllIsGone(t *testing.T) {
+// Removing a record also removes its contribution to the hash. Waiters that joined a queue and left
+// it do not affect the final hash.
+func TestTable_Hash_IgnoresRemovedWaiters(t *testing.T) {
 	run := func(more func(apply func(lease.Command))) uint64 {
 		table, index := &lease.Table{}, uint64(0)
 		apply := func(c lease.Command) {
@@ -167,13 +166,13 @@ func TestTable_Hash_IsWholeAgainWhenAllIsGone(t *testing.T) {
 		apply(lease.Abandon{Name: "a", Holder: "carol", RequestID: "c", Place: 3})
 	})
 	if waited != plain {
-		t.Errorf("waiters that came and went left a trace in the hash: %x, without them %x", waited, plain)
+		t.Errorf("the hash is %x after two waiters joined and left, want %x as without them", waited, plain)
 	}
 }
 
-// TestTable_Hash_SeesFieldsSwapped ensures that two records that exchange a
-// field change the sum of their hashes. With FNV the sum stayed the same for
-// one pair in twenty.
+// The state hash is a sum of record hashes, and it must change when two records exchange the values
+// of a field. A weak record hash fails this test: with FNV, the sum is unchanged for one pair in
+// twenty.
 func TestTable_Hash_SeesFieldsSwapped(t *testing.T) {
 	build := func(a, b int64) uint64 {
 		table := &lease.Table{}
@@ -185,7 +184,7 @@ func TestTable_Hash_SeesFieldsSwapped(t *testing.T) {
 	for a := range int64(60) {
 		for b := range a {
 			if build(a, b) == build(b, a) {
-				t.Fatalf("wall times %d and %d can be swapped without a trace", a, b)
+				t.Fatalf("swapping the wall times %d and %d of two grants did not change the hash", a, b)
 			}
 		}
 	}

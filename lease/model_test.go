@@ -10,14 +10,14 @@ import (
 	"leasehold/lease"
 )
 
-// model is a second opinion on the table: plain maps and slices, every question
-// answered by looking at everything, written from the contract alone.
+// model is a second implementation of the table, written from the specification alone. It uses
+// plain maps and slices, and linear searches.
 type model struct {
 	held      map[string]lease.Grant
 	cooling   map[string]lease.Cooldown
-	queues    map[string][]lease.Waiter // first in the queue first
-	registers map[string]lease.Register // with every write that there ever was
-	ended     []lease.Ended             // all that ever ended, oldest first
+	queues    map[string][]lease.Waiter // in queue order
+	registers map[string]lease.Register // with their complete history of writes
+	ended     []lease.Ended             // every grant that has ended, oldest first
 	cluster   string
 }
 
@@ -28,18 +28,18 @@ func newModel() *model {
 	}
 }
 
-// verdict is what the model expects an entry to come to.
+// verdict is the result that the model expects for an entry.
 type verdict struct {
 	err               error
 	replayed, already bool
 	ended             uint64 // token of the ended grant in the result, 0 if none
-	place             uint64 // of the waiter in the result, 0 if none
-	events            string // their kinds, in order
+	place             uint64 // Place of the waiter in the result, 0 if none
+	events            string // kinds of the events, in order
 }
 
 func refusal(err error) verdict { return verdict{err: err, events: "refused"} }
 
-// findEnded looks among the last 1,024 ended grants.
+// findEnded returns the newest match among the last 1,024 ended grants.
 func (m *model) findEnded(match func(lease.Ended) bool) (lease.Ended, bool) {
 	for i := len(m.ended) - 1; i >= 0 && i >= len(m.ended)-1024; i-- {
 		if match(m.ended[i]) {
@@ -49,7 +49,7 @@ func (m *model) findEnded(match func(lease.Ended) bool) (lease.Ended, bool) {
 	return lease.Ended{}, false
 }
 
-// waiting returns where in the queue of the lease the request stands, or -1.
+// waiting returns the position of the request in the lease's queue, or -1.
 func (m *model) waiting(name, holder, id string) int {
 	return slices.IndexFunc(m.queues[name], func(w lease.Waiter) bool { return w.Holder == holder && w.RequestID == id })
 }
@@ -64,8 +64,8 @@ func (m *model) end(e lease.Entry, name string, how lease.How, reason string) ve
 	return verdict{ended: g.Token, events: string(how)}
 }
 
-// breakOff ends a grant that its holder did not give up.
-func (m *model) breakOff(e lease.Entry, name string, how lease.How, reason string) verdict {
+// forceEnd ends a grant by an expiry or a revoke, and starts its lock delay if it has one.
+func (m *model) forceEnd(e lease.Entry, name string, how lease.How, reason string) verdict {
 	g := m.held[name]
 	v := m.end(e, name, how, reason)
 	if g.LockDelay == 0 {
@@ -199,11 +199,11 @@ func (m *model) apply(e lease.Entry, command lease.Command) verdict {
 		if e.Term != c.Term {
 			return refusal(lease.ErrOldTerm)
 		}
-		return m.breakOff(e, c.Name, lease.Expired, "")
+		return m.forceEnd(e, c.Name, lease.Expired, "")
 	case lease.Revoke:
 		v := m.check(c.Name, m.held[c.Name].Holder, c.Token)
 		if v.err == nil {
-			return m.breakOff(e, c.Name, lease.Revoked, c.Reason)
+			return m.forceEnd(e, c.Name, lease.Revoked, c.Reason)
 		}
 		return m.orAlready(v, c.Token, func(was lease.Ended) bool { return was.Name == c.Name && was.How == lease.Revoked })
 	case lease.Reopen:
@@ -316,7 +316,7 @@ func (m *model) write(e lease.Entry, c lease.Write) verdict {
 	return v
 }
 
-// check says whether the token is the live one of the lease and the holder's.
+// check returns a refusal unless token is the lease's live token and belongs to holder.
 func (m *model) check(name, holder string, token uint64) verdict {
 	g, held := m.held[name]
 	if held && g.Token == token && g.Holder == holder {
@@ -331,8 +331,8 @@ func (m *model) check(name, holder string, token uint64) verdict {
 	return v
 }
 
-// orAlready turns a refusal into a success if the end of the token's grant is
-// the one that was asked for.
+// orAlready turns the refusal of a repeated release or revoke into a success if the token's grant
+// has already ended in the way that match accepts.
 func (m *model) orAlready(v verdict, token uint64, match func(lease.Ended) bool) verdict {
 	was, is := m.findEnded(func(was lease.Ended) bool { return was.Token == token })
 	if is && match(was) {

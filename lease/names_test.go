@@ -11,7 +11,7 @@ import (
 	"leasehold/lease"
 )
 
-// check is one text that a Check function is asked about.
+// check is a test case for a validation function such as CheckName.
 type check struct {
 	what, text string
 	ok         bool
@@ -25,7 +25,7 @@ func runChecks(t *testing.T, field, bounds string, f func(string) error, checks 
 		err := f(c.text)
 		if c.ok {
 			if err != nil {
-				t.Errorf("%s: %q is refused: %v", c.what, c.text, err)
+				t.Errorf("%s: %q: got %v, want no error", c.what, c.text, err)
 			}
 			continue
 		}
@@ -40,8 +40,7 @@ func runChecks(t *testing.T, field, bounds string, f func(string) error, checks 
 	}
 }
 
-// TestCheckName ensures that a name is accepted exactly if it has one spelling
-// in a URL path.
+// CheckName accepts only names that can appear in a URL path without escaping or normalization.
 func TestCheckName(t *testing.T) {
 	long := strings.Repeat("n", lease.MaxNameLen)
 	checks := []check{
@@ -102,7 +101,7 @@ func TestCheckName(t *testing.T) {
 	runChecks(t, "name", "1 to 255 bytes", lease.CheckName, checks)
 }
 
-// TestCheckHolder ensures that a holder is 1 to 255 bytes that a person can read.
+// A holder must be 1 to 255 bytes of printable text.
 func TestCheckHolder(t *testing.T) {
 	runChecks(t, "holder", "1 to 255 bytes", lease.CheckHolder, []check{
 		{"one byte", "a", true},
@@ -112,7 +111,7 @@ func TestCheckHolder(t *testing.T) {
 		{"a space alone", " ", true},
 		{"path and query", "/a?b=%20#c", true},
 		{"composed letter", "Ren\u00e9", true},
-		{"letter and combining accent", "Rene\u0301", true}, // another holder than the one above: bytes are compared
+		{"letter and combining accent", "Rene\u0301", true}, // a different holder from the previous one, because bytes are compared
 		{"CJK", "\u5c71\u7530", true},
 		{"emoji", "\U0001f512", true},
 		{"replacement rune", "\ufffd", true},
@@ -160,7 +159,7 @@ func TestCheckRequestID(t *testing.T) {
 	runChecks(t, "request_id", "1 to 128 printable ASCII", lease.CheckRequestID, checks)
 }
 
-// TestCheckValue ensures that a value is any UTF-8 of at most 4 KiB, also none.
+// A value may be any UTF-8 text of at most 4 KiB, including the empty string.
 func TestCheckValue(t *testing.T) {
 	runChecks(t, "value", "at most 4096 bytes", lease.CheckValue, []check{
 		{"empty", "", true},
@@ -176,9 +175,8 @@ func TestCheckValue(t *testing.T) {
 	})
 }
 
-// FuzzCheckName ensures of any accepted name that it is in the alphabet and that
-// it comes back unchanged, not escaped and not redirected, when it is put
-// into a URL path as it is.
+// FuzzCheckName checks that an accepted name has only allowed characters, and that it reaches an
+// HTTP handler unchanged and without a redirect when it is put into a URL path unescaped.
 func FuzzCheckName(f *testing.F) {
 	for _, s := range []string{"a", "jobs/nightly", "..", "a/./b", "a//b", "/a", "a/", "a%2fb", "caf\u00e9", "a\x00", "...", "+@:=-_."} {
 		f.Add(s)
@@ -191,21 +189,21 @@ func FuzzCheckName(f *testing.F) {
 			return
 		}
 		if len(name) == 0 || len(name) > 255 {
-			t.Fatalf("accepted with %d bytes", len(name))
+			t.Fatalf("CheckName accepted a name of %d bytes, want 1 to 255", len(name))
 		}
 		if i := strings.IndexFunc(name, func(r rune) bool {
 			return !strings.ContainsRune("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._:@=+-/", r)
 		}); i >= 0 {
-			t.Fatalf("accepted %q with %q", name, name[i:])
+			t.Fatalf("CheckName accepted %q, which has a forbidden character at %q", name, name[i:])
 		}
 		if got := path.Clean("/" + name); got != "/"+name {
-			t.Fatalf("accepted %q is cleaned to %q", name, got)
+			t.Fatalf("CheckName accepted %q, but path.Clean changes it to %q", name, got)
 		}
 		routed = ""
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, httptest.NewRequest("GET", "/v1/leases/"+name, nil))
 		if w.Code != http.StatusOK || routed != name {
-			t.Fatalf("accepted %q arrives as %q, status %d", name, routed, w.Code)
+			t.Fatalf("CheckName accepted %q, but the handler received %q (status %d)", name, routed, w.Code)
 		}
 	})
 }

@@ -11,28 +11,26 @@ import (
 	"leasehold/lease"
 )
 
-// promises watches a table from outside, as a client could: by the events of
-// each entry. It knows nothing of how a command is carried out, only what is
-// promised whatever the commands are.
+// promises checks the table's guarantees from outside, as a client could, by following the events
+// of each entry. Unlike the model, it does not know how commands are executed.
 type promises struct {
 	top     uint64              // the highest token so far
 	live    map[string]uint64   // the token that is live, by name
-	queues  map[string][]uint64 // the places that wait, in the order of their events
-	cooling map[string]uint64   // the token whose lock delay runs, by name
+	queues  map[string][]uint64 // the Place of each waiter in queue order, by name
+	cooling map[string]uint64   // the token whose lock delay is in progress, by name
 	written map[string]uint64   // the highest token that a register accepted
 	reclaim uint64              // the index of the latest reclaim
 	// generations has the token of the latest grant that was made while no slot was held, by lease.
 	generations map[string]uint64
 }
 
-// check takes in the result of the next entry and fails the test if a promise is
-// broken by it.
+// check processes the result of the next entry, and fails the test if it violates a guarantee.
 func (p *promises) check(t tester, table *lease.Table, r lease.Result) {
 	t.Helper()
 	p.checkEvents(t, r)
-	// What is handed on is handed on in the same entry.
+	// The entry that frees a lease must also grant it to the first waiter.
 	if name := base(r.Name); len(p.queues[name]) > 0 && len(p.occupied(name)) == 0 {
-		t.Fatalf("index %d: the places %v wait for %s, which is free", r.Entry.Index, p.queues[name], name)
+		t.Fatalf("index %d: the waiters %v are queued for %s, which is free", r.Entry.Index, p.queues[name], name)
 	}
 	p.checkTable(t, table)
 }
@@ -95,7 +93,7 @@ func (p *promises) checkEvent(t tester, ev lease.Event) {
 			t.Fatalf("index %d granted %s while token %d was live", ev.Index, ev.Name, p.live[ev.Name])
 		}
 		if token := p.cooling[ev.Name]; token != 0 {
-			t.Fatalf("index %d granted %s while the lock delay of token %d ran", ev.Index, ev.Name, token)
+			t.Fatalf("index %d granted %s during the lock delay of token %d", ev.Index, ev.Name, token)
 		}
 		name := base(ev.Name)
 		others := p.occupied(name)
@@ -109,12 +107,12 @@ func (p *promises) checkEvent(t tester, ev lease.Event) {
 		queue := p.queues[name]
 		if ev.Place == 0 {
 			if len(queue) > 0 && p.reclaim != ev.Index {
-				t.Fatalf("index %d granted %s past the queue %v", ev.Index, ev.Name, queue)
+				t.Fatalf("index %d granted %s ahead of the waiters %v", ev.Index, ev.Name, queue)
 			}
 			return
 		}
 		if len(queue) == 0 || queue[0] != ev.Place {
-			t.Fatalf("index %d granted %s to place %d of the queue %v", ev.Index, ev.Name, ev.Place, queue)
+			t.Fatalf("index %d granted %s to waiter %d, which is not first in the queue %v", ev.Index, ev.Name, ev.Place, queue)
 		}
 		p.queues[name] = queue[1:]
 	case lease.KindReleased, lease.KindExpired, lease.KindRevoked, lease.KindReclaimed:
@@ -131,13 +129,13 @@ func (p *promises) checkEvent(t tester, ev lease.Event) {
 		}
 	case lease.KindQueued:
 		if ev.Place != ev.Index {
-			t.Fatalf("index %d gave place %d", ev.Index, ev.Place)
+			t.Fatalf("index %d queued a waiter with Place %d, want the index", ev.Index, ev.Place)
 		}
 		p.queues[ev.Name] = append(p.queues[ev.Name], ev.Place)
 	case lease.KindAbandoned:
 		at := slices.Index(p.queues[ev.Name], ev.Place)
 		if at < 0 {
-			t.Fatalf("index %d: place %d of %s was abandoned and is not in the queue %v", ev.Index, ev.Place, ev.Name, p.queues[ev.Name])
+			t.Fatalf("index %d: waiter %d of %s was abandoned, but it is not in the queue %v", ev.Index, ev.Place, ev.Name, p.queues[ev.Name])
 		}
 		p.queues[ev.Name] = slices.Delete(p.queues[ev.Name], at, at+1)
 	case lease.KindCooling:
@@ -147,7 +145,7 @@ func (p *promises) checkEvent(t tester, ev lease.Event) {
 		p.cooling[ev.Name] = ev.Token
 	case lease.KindReopened:
 		if p.cooling[ev.Name] != ev.Token {
-			t.Fatalf("index %d ended the lock delay of token %d, and that of %d runs", ev.Index, ev.Token, p.cooling[ev.Name])
+			t.Fatalf("index %d ended the lock delay of token %d, but the current lock delay belongs to token %d", ev.Index, ev.Token, p.cooling[ev.Name])
 		}
 		delete(p.cooling, ev.Name)
 	case lease.KindWritten:
@@ -158,7 +156,7 @@ func (p *promises) checkEvent(t tester, ev lease.Event) {
 	}
 }
 
-// checkTable compares the table with what the events told.
+// checkTable compares the table with the state that the events imply.
 func (p *promises) checkTable(t tester, table *lease.Table) {
 	t.Helper()
 	index, waiters, shared := table.Applied().Index, 0, 0
@@ -168,36 +166,36 @@ func (p *promises) checkTable(t tester, table *lease.Table) {
 			places = append(places, w.Place)
 		}
 		if l.Waiters != len(places) || !slices.Equal(places, p.queues[l.Name]) {
-			t.Fatalf("index %d: %s counts %d waiters and has the places %v, by the events %v", index, l.Name, l.Waiters, places, p.queues[l.Name])
+			t.Fatalf("index %d: %s counts %d waiters and lists %v, but the events imply %v", index, l.Name, l.Waiters, places, p.queues[l.Name])
 		}
 		waiters += len(places)
 		switch l.State() {
 		case lease.Held:
 			if l.Cooldown != nil || l.Grant.Token != p.live[l.Name] {
-				t.Fatalf("index %d: %s is held under token %d (cooldown %+v), by the events %d", index, l.Name, l.Grant.Token, l.Cooldown, p.live[l.Name])
+				t.Fatalf("index %d: %s is held under token %d (cooldown %+v), but the events imply token %d", index, l.Name, l.Grant.Token, l.Cooldown, p.live[l.Name])
 			}
 		case lease.Cooling:
 			if l.Cooldown.Token != p.cooling[l.Name] {
-				t.Fatalf("index %d: %s is cooling after token %d, by the events %d", index, l.Name, l.Cooldown.Token, p.cooling[l.Name])
+				t.Fatalf("index %d: %s is cooling after token %d, but the events imply token %d", index, l.Name, l.Cooldown.Token, p.cooling[l.Name])
 			}
 		case lease.Shared:
 			shared++
 			p.checkShared(t, table, l)
 		default:
-			t.Fatalf("index %d: %+v is in the table and free", index, l)
+			t.Fatalf("index %d: %+v is free, but it is still in the table", index, l)
 		}
 	}
 	if table.Len()-shared != len(p.live)+len(p.cooling) {
-		t.Fatalf("index %d: %d leases, by the events %d are held and %d cooling", index, table.Len()-shared, len(p.live), len(p.cooling))
+		t.Fatalf("index %d: the table has %d leases, but the events imply %d held and %d cooling", index, table.Len()-shared, len(p.live), len(p.cooling))
 	}
-	// No waiter is left of a lease that is free.
+	// A free lease must have no waiters.
 	if table.Waiters() != waiters {
-		t.Fatalf("index %d: %d waiters in all, %d of them at leases that are held or cooling", index, table.Waiters(), waiters)
+		t.Fatalf("index %d: the table counts %d waiters, but the queues of its leases contain %d", index, table.Waiters(), waiters)
 	}
 }
 
-// wander draws a command that mostly succeeds, by what the table holds.
-func wander(rnd *rand.Rand, table *lease.Table, e lease.Entry) lease.Command {
+// drawLikelyCommand draws a random command that is likely to succeed in the table's current state.
+func drawLikelyCommand(rnd *rand.Rand, table *lease.Table, e lease.Entry) lease.Command {
 	name := modelNames[rnd.IntN(len(modelNames))]
 	holder := []string{"alice", "bob", "carol"}[rnd.IntN(3)]
 	acquire := lease.Acquire{
@@ -232,11 +230,10 @@ func wander(rnd *rand.Rand, table *lease.Table, e lease.Entry) lease.Command {
 	}
 }
 
-// TestTable_KeepsItsPromises ensures, over long random logs, that tokens rise and
-// are the index of their entry, that a name has one live token, that waiters are
-// granted in the order of the entries that queued them, that a lease with
-// waiters is held or cooling, that nobody is granted during a lock delay, and
-// that a register accepts no token below one that it has accepted.
+// TestTable_KeepsItsPromises applies long random logs and checks the table's guarantees. Tokens
+// increase and equal the index of their entry. A name has at most one live token. Waiters are
+// granted in the order in which they were queued. A lease with waiters is held or cooling. No grant
+// is made during a lock delay. A register accepts no token below the highest that it has accepted.
 func TestTable_KeepsItsPromises(t *testing.T) {
 	steps := 20_000
 	if testing.Short() {
@@ -248,7 +245,7 @@ func TestTable_KeepsItsPromises(t *testing.T) {
 		seen := map[string]int{}
 		for range steps {
 			e.Index, e.At = e.Index+1, e.At+1
-			r := table.Apply(e, wander(rnd, table, e))
+			r := table.Apply(e, drawLikelyCommand(rnd, table, e))
 			checkResult(t, r, e)
 			p.check(t, table, r)
 			seen[kinds(r)]++
@@ -259,10 +256,10 @@ func TestTable_KeepsItsPromises(t *testing.T) {
 				table = checkRebuilds(t, table)
 			}
 		}
-		// A promise that was never put to the test was not kept.
-		for _, what := range append(slices.Clone(stories[1:]), lease.ErrStaleToken.Error(), lease.ErrNotLive.Error(), lease.ErrCooling.Error(), lease.ErrHeld.Error()) {
+		// The run proves little unless every outcome occurred several times.
+		for _, what := range append(slices.Clone(eventSequences[1:]), lease.ErrStaleToken.Error(), lease.ErrNotLive.Error(), lease.ErrCooling.Error(), lease.ErrHeld.Error()) {
 			if seen[what] < 10 {
-				t.Errorf("seed %d: %q happened %d times", seed, what, seen[what])
+				t.Errorf("seed %d: %q happened %d times, want at least 10", seed, what, seen[what])
 			}
 		}
 	}

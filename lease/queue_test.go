@@ -9,10 +9,9 @@ import (
 	"leasehold/lease"
 )
 
-// TestTable_Release_GrantsTheFirstWaiterAsAsked ensures that a grant out of the
-// queue has what its request asked for when it was queued, and the entry of the
-// release: its TTL counts from there.
-func TestTable_Release_GrantsTheFirstWaiterAsAsked(t *testing.T) {
+// A grant to a waiter has the TTL, value and lock delay that the waiter requested. Its token, term
+// and time come from the entry of the release, so its TTL starts there.
+func TestTable_Release_GrantsFirstWaiterWithItsOwnOptions(t *testing.T) {
 	table := &lease.Table{}
 	table.Apply(lease.Entry{Index: 7, Term: 2, At: 1111}, lease.Acquire{Name: "a", Holder: "alice", RequestID: "r", TTL: time.Second, Value: "old", LockDelay: time.Minute})
 	queued := table.Apply(lease.Entry{Index: 9, Term: 2, At: 2222}, lease.Acquire{
@@ -38,15 +37,15 @@ func TestTable_Release_GrantsTheFirstWaiterAsAsked(t *testing.T) {
 	}
 }
 
-// TestTable_Abandon_OfAStalePlace ensures that an abandon of the first wait of a
-// request touches neither its second wait nor the grant that this one came to.
-func TestTable_Abandon_OfAStalePlace(t *testing.T) {
+// A request can join a queue twice. An outdated Abandon that names the first position affects
+// neither the second position nor the grant that results from it.
+func TestTable_Abandon_IgnoresOutdatedPosition(t *testing.T) {
 	l := newLog(t)
 	token := l.acquire("a", "alice", "a1")
 	first := l.wait("a", "bob", "b1")
 	abandon := lease.Abandon{Name: "a", Holder: "bob", RequestID: "b1", Place: first, Reason: lease.WaitOver}
 	if r := l.apply(abandon); r.Err != nil || r.Waiter == nil || r.Waiter.Place != first {
-		t.Fatalf("first abandon: got %v, waiter %+v", r.Err, r.Waiter)
+		t.Fatalf("first abandon: got %v and waiter %+v, want the waiter at %d", r.Err, r.Waiter, first)
 	}
 	second := l.wait("a", "bob", "b1")
 	wantErr(t, l.apply(abandon), lease.ErrNotQueued)
@@ -60,9 +59,9 @@ func TestTable_Abandon_OfAStalePlace(t *testing.T) {
 	}
 }
 
-// TestTable_Abandon_OfAGrantedRequest ensures that whoever abandons too late is
-// told of the grant.
-func TestTable_Abandon_OfAGrantedRequest(t *testing.T) {
+// An Abandon that arrives after the request was granted is refused, and its result reports the
+// grant.
+func TestTable_Abandon_AfterGrantReportsTheGrant(t *testing.T) {
 	l := newLog(t)
 	token := l.acquire("a", "alice", "a1")
 	place := l.wait("a", "bob", "b1")
@@ -74,15 +73,15 @@ func TestTable_Abandon_OfAGrantedRequest(t *testing.T) {
 	}
 }
 
-// TestTable_Queues_OfNamesThatBeginAlike ensures that a queue holds the waiters of
-// its own lease only, whatever the names next to it in the order look like.
-func TestTable_Queues_OfNamesThatBeginAlike(t *testing.T) {
+// A queue contains only the waiters of its own lease, even if other lease names share a prefix with
+// it.
+func TestTable_Queues_AreSeparateForSimilarNames(t *testing.T) {
 	l := newLog(t)
 	names := []string{"a", "a-", "a.", "a/b", "aa", "b", "A", "a+"}
 	for _, name := range names {
 		l.acquire(name, "alice", "r")
 	}
-	for _, holder := range []string{"bob", "carol"} { // a round for each, so that places interleave
+	for _, holder := range []string{"bob", "carol"} { // interleave the waiters of different leases
 		for _, name := range names {
 			l.wait(name, holder, "r")
 		}
@@ -102,9 +101,9 @@ func TestTable_Queues_OfNamesThatBeginAlike(t *testing.T) {
 	}
 }
 
-// TestTable_Queue_InOrderOverBytes ensures that places are ordered as numbers:
-// 255 before 256, and 65535 before 65536.
-func TestTable_Queue_InOrderOverBytes(t *testing.T) {
+// Queue positions are ordered numerically, even across byte boundaries: 255 comes before 256, and
+// 65535 before 65536.
+func TestTable_Queue_IsInNumericOrder(t *testing.T) {
 	l := newLog(t)
 	l.acquire("a", "alice", "r")
 	var want []uint64
@@ -118,13 +117,13 @@ func TestTable_Queue_InOrderOverBytes(t *testing.T) {
 		got = append(got, r.Events[1].Place)
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("granted in the order of the places %d, want %d", got, want)
+		t.Errorf("waiters were granted in the order %d, want %d", got, want)
 	}
 }
 
-// TestTable_OldRecordsStayAsTheyWere ensures that whoever still looks at a lease
-// or a register from before an entry sees it as it was.
-func TestTable_OldRecordsStayAsTheyWere(t *testing.T) {
+// Records are immutable: later entries do not modify a lease or a register that a caller obtained
+// earlier.
+func TestTable_OldRecordsAreImmutable(t *testing.T) {
 	l := newLog(t)
 	token := l.acquire("a", "alice", "a1")
 	held := l.table.Get("a")
@@ -149,9 +148,8 @@ func TestTable_OldRecordsStayAsTheyWere(t *testing.T) {
 	}
 }
 
-// TestTable_QueuesCanBeStopped ensures that a reader of waiters or registers may
-// leave off after the first.
-func TestTable_QueuesCanBeStopped(t *testing.T) {
+// A caller may break out of an iteration over waiters or registers.
+func TestTable_WaiterAndRegisterIteratorsStopEarly(t *testing.T) {
 	l := newLog(t)
 	l.acquire("a", "alice", "a1")
 	l.wait("a", "bob", "b1")
@@ -173,9 +171,9 @@ func TestTable_QueuesCanBeStopped(t *testing.T) {
 		break
 	}
 	if seen != 3 {
-		t.Errorf("got %d, want one of each", seen)
+		t.Errorf("the three loops saw %d items, want one each", seen)
 	}
 	if l.table.Register("z") != nil || l.table.Waiting("a", "bob", "c1") != nil {
-		t.Error("the table knows a register or a waiter that never was")
+		t.Error("the table returned a register or a waiter that was never created")
 	}
 }

@@ -14,11 +14,12 @@ import (
 
 var modelNames = []string{"a", "a/b", "jobs/nightly"}
 
-// modelRegisters has a name that is also that of a lease: they are two things.
+// modelRegisters shares the name "a" with modelNames, because registers and leases have separate
+// namespaces.
 var modelRegisters = []string{"a", "notes"}
 
-// drawCommand draws a command that has a fair chance of meeting the state: its
-// token, renewal and place are mostly ones that exist or existed.
+// drawCommand draws a command that is likely to be relevant to the current state: most of its
+// tokens, renewal indexes and queue positions exist now or existed earlier.
 func drawCommand(t *rapid.T, m *model, e lease.Entry) lease.Command {
 	name := rapid.SampledFrom(modelNames).Draw(t, "name")
 	holder := rapid.SampledFrom([]string{"alice", "bob", "carol"}).Draw(t, "holder")
@@ -30,7 +31,7 @@ func drawCommand(t *rapid.T, m *model, e lease.Entry) lease.Command {
 	ids := []string{"r1", "r2", "r3", fmt.Sprint("new-", e.Index), fmt.Sprint("new-", e.Index)}
 	places := []uint64{0, g.Token, e.Index - 1}
 	switch recent := m.ended[max(0, len(m.ended)-3):]; rapid.IntRange(0, 5).Draw(t, "about") {
-	case 0: // a grant that is over
+	case 0: // a grant that has ended
 		if len(recent) > 0 {
 			was := rapid.SampledFrom(recent).Draw(t, "ended")
 			holder, tokens, ids = was.Holder, []uint64{was.Token}, []string{was.RequestID}
@@ -38,11 +39,11 @@ func drawCommand(t *rapid.T, m *model, e lease.Entry) lease.Command {
 				name, g = was.Name, m.held[was.Name]
 			}
 		}
-	case 1, 2: // the grant that is live, by its holder
+	case 1, 2: // the live grant and its holder
 		if g.Token != 0 {
 			holder, tokens, ids = g.Holder, []uint64{g.Token}, append(ids, g.RequestID)
 		}
-	case 3: // one that waits
+	case 3: // a waiter
 		if len(queue) > 0 {
 			w := rapid.SampledFrom(queue).Draw(t, "waiter")
 			holder, ids, places = w.Holder, []string{w.RequestID}, []uint64{w.Place, w.Place, w.Place, w.Place - 1}
@@ -80,7 +81,7 @@ func drawCommand(t *rapid.T, m *model, e lease.Entry) lease.Command {
 			Term:    rapid.SampledFrom([]uint64{e.Term, e.Term, e.Term, e.Term - 1, e.Term + 1}).Draw(t, "term"),
 		}
 	case "reopen":
-		for _, other := range modelNames { // few are cooling; take one that is
+		for _, other := range modelNames { // prefer a cooling lease, because they are rare
 			if m.cooling[name].Token == 0 && m.cooling[other].Token != 0 {
 				name = other
 			}
@@ -117,9 +118,9 @@ func drawCommand(t *rapid.T, m *model, e lease.Entry) lease.Command {
 	}
 }
 
-// announced is how many leases and waiters there will be after an acquire, by what the
-// table says beforehand.
-func announced(t *lease.Table, c lease.Command) (leases, waiters int) {
+// predictedCounts returns the numbers of leases and waiters that Table.Adds predicts for the state after
+// c.
+func predictedCounts(t *lease.Table, c lease.Command) (leases, waiters int) {
 	leases, waiters = t.Len(), t.Waiters()
 	if a, ok := c.(lease.Acquire); ok {
 		newLease, newWaiter := t.Adds(a)
@@ -133,8 +134,8 @@ func announced(t *lease.Table, c lease.Command) (leases, waiters int) {
 	return leases, waiters
 }
 
-// checkHeldUnder fails the test unless a look through all leases finds the same under
-// each request id.
+// checkHeldUnder fails the test unless Table.HeldUnder agrees with a scan of all leases for each
+// request ID.
 func checkHeldUnder(t *rapid.T, table *lease.Table) {
 	want := map[string][]*lease.Lease{"r1": nil, "r2": nil, "r3": nil}
 	for l := range table.Ascend("") {
@@ -144,17 +145,16 @@ func checkHeldUnder(t *rapid.T, table *lease.Table) {
 	}
 	for id, leases := range want {
 		if got := slices.Collect(table.HeldUnder(id)); !slices.Equal(got, leases) {
-			t.Fatalf("under request id %s are held %v, want %v", id, got, leases)
+			t.Fatalf("HeldUnder(%s) returned %v, want %v", id, got, leases)
 		}
 	}
 }
 
-// TestTable_AgreesWithModel ensures that after any sequence of commands the
-// result and the whole state are those of the model; that an acquire adds what was
-// announced; that replicas fed the same
-// log have equal hashes, also one that was restored from a snapshot on the way;
-// that a refusal, a replay and a repeated release change nothing; and that a
-// snapshot is not touched by what comes after it.
+// TestTable_AgreesWithModel applies random commands and compares each result and the whole state
+// with the model. It also checks that Table.Adds predicts what an acquire adds, and that replicas
+// with the same log have equal hashes, even if one is restored from snapshots in between. Refusals
+// and repeated requests must leave the state unchanged (see changes for the exceptions), and later
+// entries must not modify a snapshot.
 func TestTable_AgreesWithModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := newLog(t)
@@ -174,17 +174,17 @@ func TestTable_AgreesWithModel(t *testing.T) {
 				l.entry.Term += uint64(rapid.IntRange(1, 3).Draw(t, "terms"))
 			}
 			e := l.entry
-			leases, waiters := announced(l.table, c)
+			leases, waiters := predictedCounts(l.table, c)
 			r := l.apply(c)
 			if a, ok := c.(lease.Acquire); ok && (l.table.Len() != leases || l.table.Waiters() != waiters) {
-				t.Fatalf("%+v came to %d leases and %d waiters, want %d and %d", a, l.table.Len(), l.table.Waiters(), leases, waiters)
+				t.Fatalf("after %+v the table has %d leases and %d waiters, want %d and %d", a, l.table.Len(), l.table.Waiters(), leases, waiters)
 			}
 			m.checkAgrees(t, l.table, r, m.apply(e, c))
 
 			plain.Apply(e, c)
 			moved.Apply(e, c)
 			if h := l.table.Hash(); plain.Hash() != h || moved.Hash() != h {
-				t.Fatalf("index %d: hashes %x, %x and %x", e.Index, h, plain.Hash(), moved.Hash())
+				t.Fatalf("index %d: the replicas have the hashes %x, %x and %x, want them equal", e.Index, h, plain.Hash(), moved.Hash())
 			}
 			checkHeldUnder(t, l.table)
 			checkHeldUnder(t, moved)
@@ -200,7 +200,8 @@ func TestTable_AgreesWithModel(t *testing.T) {
 			}
 		}
 
-		// A freed name leaves no record. Each release hands on to the next waiter.
+		// A freed name leaves no record. Each release grants the lease to the next waiter, so the
+		// loop continues until the lease is free.
 		for _, name := range names(l.table) {
 			for held := l.table.Get(name); held != nil; held = l.table.Get(name) {
 				if held.Cooldown != nil {
@@ -216,8 +217,8 @@ func TestTable_AgreesWithModel(t *testing.T) {
 	})
 }
 
-// drawMany draws commands for long logs: request ids that come back once they
-// are forgotten, ends about the edge of the ring, registers with many writes.
+// drawMany draws commands for long logs. They reuse request IDs that the table has forgotten, refer
+// to the oldest grants in the ring of ended grants, and write to the registers many times.
 func drawMany(rnd *rand.Rand, m *model, e lease.Entry) lease.Command {
 	name := modelNames[rnd.IntN(len(modelNames))]
 	g, held := m.held[name]
@@ -241,7 +242,7 @@ func drawMany(rnd *rand.Rand, m *model, e lease.Entry) lease.Command {
 		}
 		return c
 	case rnd.IntN(4) == 0 && len(m.ended) > 0:
-		near := max(0, len(m.ended)-1024-2+rnd.IntN(4)) // about the edge of the ring
+		near := max(0, len(m.ended)-1024-2+rnd.IntN(4)) // just inside or outside the ring
 		was := m.ended[min(near, len(m.ended)-1)]
 		if rnd.IntN(4) == 0 {
 			return lease.Revoke{Name: was.Name, Token: was.Token, Reason: "again"}
@@ -251,17 +252,17 @@ func drawMany(rnd *rand.Rand, m *model, e lease.Entry) lease.Command {
 		w := m.queues[name][rnd.IntN(len(m.queues[name]))]
 		return lease.Abandon{Name: name, Holder: w.Holder, RequestID: w.RequestID, Place: w.Place, Reason: lease.NotBack}
 	}
-	// Few enough request ids that they come back once they are forgotten, many
-	// enough that not all are refused.
+	// There are few enough request IDs that forgotten ones are reused, and enough that some
+	// acquires succeed.
 	return lease.Acquire{
 		Name: name, Holder: "alice", RequestID: fmt.Sprint(rnd.IntN(1200)), Reclaim: rnd.IntN(4) == 0,
 		Wait: time.Duration(max(0, rnd.IntN(4)-2)) * time.Second, LockDelay: time.Duration(max(0, rnd.IntN(8)-6)) * time.Second,
 	}
 }
 
-// TestTable_AgreesWithModel_WhenTheRingIsFull ensures the same when more than
-// 1,024 grants have ended, so that each further end pushes an old one out, and
-// when the registers have seen more writes than they keep.
+// The table still agrees with the model after more than 1,024 grants have ended, when each ended
+// grant evicts an older one from the ring, and after the registers have had more writes than they
+// keep.
 func TestTable_AgreesWithModel_WhenTheRingIsFull(t *testing.T) {
 	for seed := range uint64(2) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
@@ -290,22 +291,22 @@ func TestTable_AgreesWithModel_WhenTheRingIsFull(t *testing.T) {
 				}
 			}
 			if table.Hash() != moved.Hash() {
-				t.Fatalf("seed %d index %d: the restored replica has another hash", seed, e.Index)
+				t.Fatalf("seed %d index %d: the restored replica has a different hash", seed, e.Index)
 			}
 		}
 		if forgotten < 3 || len(m.ended) < 1500 {
-			t.Errorf("seed %d: the run was too gentle: %d ends, %d requests granted again after they were forgotten", seed, len(m.ended), forgotten)
+			t.Errorf("seed %d: the run covered too little: %d grants ended (want 1500), %d forgotten requests were granted again (want 3)", seed, len(m.ended), forgotten)
 		}
 		for name, reg := range m.registers {
 			if reg.Accepted < 20 || reg.Refused < 5 {
-				t.Errorf("seed %d: the run was too gentle with register %s: %d writes accepted, %d refused", seed, name, reg.Accepted, reg.Refused)
+				t.Errorf("seed %d: the run covered too little of register %s: %d writes accepted (want 20), %d refused (want 5)", seed, name, reg.Accepted, reg.Refused)
 			}
 		}
 	}
 }
 
-// TestTable_AgreesWithModel_DrawsEverything ensures that the random commands of
-// the test above reach each result; otherwise it would prove little.
+// The random commands of TestTable_AgreesWithModel must reach every possible result. Otherwise that
+// test would prove little.
 func TestTable_AgreesWithModel_DrawsEverything(t *testing.T) {
 	seen := map[string]int{}
 	draw := func(t *rapid.T) {
@@ -319,7 +320,7 @@ func TestTable_AgreesWithModel_DrawsEverything(t *testing.T) {
 				c, v.err, v.replayed, v.already, min(v.ended, 1), min(v.place, 1), v.events)]++
 		}
 	}
-	for range 10 { // rapid checks less when tests are to be short
+	for range 10 { // rapid runs fewer cases in short mode
 		rapid.Check(t, draw)
 	}
 	want := []string{
@@ -370,12 +371,12 @@ func TestTable_AgreesWithModel_DrawsEverything(t *testing.T) {
 	}
 	for _, w := range want {
 		if seen[w] == 0 {
-			t.Errorf("never drawn: %s", w)
+			t.Errorf("no random command had the result %s", w)
 		}
 		t.Logf("%5d %s", seen[w], w)
 		delete(seen, w)
 	}
 	for s, n := range seen {
-		t.Errorf("not in the list: %s (%d times)", s, n)
+		t.Errorf("unexpected result %s (%d times)", s, n)
 	}
 }

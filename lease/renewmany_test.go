@@ -8,7 +8,7 @@ import (
 	"leasehold/lease"
 )
 
-// Many renewals in one entry do what each would do by itself at the same index.
+// A RenewMany has the same effect as a separate Renew of each lease at the same index.
 func TestTable_RenewMany_IsManyRenews(t *testing.T) {
 	build := func() *log {
 		l := newLog(t)
@@ -33,20 +33,20 @@ func TestTable_RenewMany_IsManyRenews(t *testing.T) {
 		want := each.table.Apply(e, lease.Renew{Name: renewal.Name, Holder: "h", Token: renewal.Token})
 		r := got.Each[i]
 		if r.Name != renewal.Name || r.Err != want.Err || r.Entry != e || fmt.Sprint(r.Events) != fmt.Sprint(want.Events) {
-			t.Errorf("renewal of %s: got %+v, a renew by itself gives %+v", renewal.Name, r, want)
+			t.Errorf("renewal of %s: got %+v, but a single Renew returns %+v", renewal.Name, r, want)
 		}
 		if r.Err == nil {
 			renewed++
 			if g := r.Lease.Grant; g.Renewal != 100 || g.Renewals != 1 {
-				t.Errorf("%s: the grant is %+v", r.Name, g)
+				t.Errorf("%s: the grant is %+v, want one renewal at index 100", r.Name, g)
 			}
 		}
 	}
 	if renewed != 18 || got.Err != nil || len(got.Events) != len(many.Renewals) {
-		t.Errorf("%d renewed, %d events, %v", renewed, len(got.Events), got.Err)
+		t.Errorf("got %d renewals, %d events and error %v, want 18, %d and no error", renewed, len(got.Events), got.Err, len(many.Renewals))
 	}
 	if one.table.Hash() != each.table.Hash() || contents(one.table) != contents(each.table) {
-		t.Error("the tables differ")
+		t.Error("the table after RenewMany differs from the table after single renewals")
 	}
 	checkRebuilds(t, one.table)
 }

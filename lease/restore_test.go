@@ -9,7 +9,7 @@ import (
 	"leasehold/lease"
 )
 
-// parts is a snapshot in pieces that can be damaged one by one.
+// parts holds the records of a snapshot in slices, so that a test can corrupt them individually.
 type parts struct {
 	header    lease.Header
 	leases    []*lease.Lease
@@ -39,9 +39,8 @@ func changed[T any](record *T, change func(*T)) *T {
 	return &other
 }
 
-// TestRestore_RefusesWhatDoesNotAddUp ensures that a snapshot with a part that
-// is missing, changed, doubled or out of place makes no table.
-func TestRestore_RefusesWhatDoesNotAddUp(t *testing.T) {
+// Restore rejects a snapshot in which a record is missing, modified, duplicated or out of order.
+func TestRestore_RejectsInconsistentSnapshot(t *testing.T) {
 	l := newLog(t)
 	l.apply(lease.Lead{Node: "n1", Address: "host:1", ClusterID: "c"})
 	for _, name := range []string{"a", "b", "c"} {
@@ -167,34 +166,32 @@ func TestRestore_RefusesWhatDoesNotAddUp(t *testing.T) {
 	}
 }
 
-// TestRestore_CountsWhatEnded ensures that the number of grants that ever ended
-// is part of the state even when the ring looks the same without it.
-func TestRestore_CountsWhatEnded(t *testing.T) {
+// The total number of ended grants is part of the state, even if a different total would give the
+// same ring.
+func TestRestore_RejectsWrongCountOfEndedGrants(t *testing.T) {
 	l := newLog(t)
 	l.churn(lease.EndedKept+5, "a")
 	s := l.table.Snapshot()
 	s.EndedEver += lease.EndedKept
 	if _, err := lease.Restore(s.Header, s.Parts()); err == nil {
-		t.Error("a wrong count was accepted")
+		t.Error("Restore accepted a snapshot with a wrong EndedEver")
 	}
 }
 
-// TestRestore_OfNothing ensures that the snapshot of an empty table makes an
-// empty table that works.
-func TestRestore_OfNothing(t *testing.T) {
+// The snapshot of an empty table restores to an empty table that works.
+func TestRestore_EmptyTable(t *testing.T) {
 	l := newLog(t)
 	l.table = checkRebuilds(t, &lease.Table{})
 	if got := l.acquire("a", "alice", "r1"); got != 1 {
 		t.Errorf("token: got %d, want 1", got)
 	}
 	if _, err := (&parts{header: lease.Header{Hash: 1}}).restore(); err == nil {
-		t.Error("a wrong hash of nothing was accepted")
+		t.Error("Restore accepted an empty snapshot with a wrong hash")
 	}
 }
 
-// TestRestore_FindsWaitersByTheirRequest ensures that a queue works on in a table
-// that was restored: a repeated request keeps its place, an abandon finds it, and
-// a release hands on to the first.
+// A queue still works in a restored table: a retried request keeps its position, an Abandon finds
+// its waiter, and a release grants the lease to the first waiter.
 func TestRestore_FindsWaitersByTheirRequest(t *testing.T) {
 	l := newLog(t)
 	token := l.acquire("a", "alice", "a1")
@@ -204,7 +201,7 @@ func TestRestore_FindsWaitersByTheirRequest(t *testing.T) {
 
 	r := l.apply(lease.Acquire{Name: "a", Holder: "carol", RequestID: "c1", Wait: time.Second})
 	if !r.Replayed || r.Waiter == nil || r.Waiter.Place != second {
-		t.Errorf("carol's place: got %+v, want %d again", r.Waiter, second)
+		t.Errorf("carol's retry: got waiter %+v, want the same position %d", r.Waiter, second)
 	}
 	if r := l.apply(lease.Abandon{Name: "a", Holder: "bob", RequestID: "b1", Place: first, Reason: lease.NotBack}); r.Err != nil {
 		t.Errorf("abandon: %v", r.Err)

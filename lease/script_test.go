@@ -52,8 +52,8 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// runScript returns the script with the results that its commands really have.
-// Comments and empty lines stay.
+// runScript returns the script with the actual results of its commands. It keeps comments and empty
+// lines.
 func runScript(t *testing.T, script string) string {
 	var out strings.Builder
 	l := newLog(t)
@@ -67,7 +67,7 @@ func runScript(t *testing.T, script string) string {
 			inResult = false
 			out.WriteString("\n")
 		case inResult:
-			// An old result; the new one has been written already.
+			// Skip the old result. The new result has already been written.
 		case strings.HasPrefix(line, "#"):
 			out.WriteString(line + "\n")
 		default:
@@ -89,7 +89,7 @@ func runLine(t *testing.T, l *log, line string) string {
 	}
 	index, term, hasTerm := strings.Cut(words[0], "@")
 	if i := number(t, line, index); i < l.entry.Index {
-		t.Fatalf("%q: index %d is in the past", line, i)
+		t.Fatalf("%q: index %d is not above the previous index", line, i)
 	} else {
 		l.entry.Index = i
 	}
@@ -196,7 +196,7 @@ func parseCommand(t *testing.T, e lease.Entry, line string) lease.Command {
 		t.Fatalf("%q: unknown command", line)
 	}
 	if len(args) > 0 {
-		t.Fatalf("%q: does not understand %v", line, args)
+		t.Fatalf("%q: unknown arguments %v", line, args)
 	}
 	return c
 }
@@ -212,10 +212,10 @@ func number(t *testing.T, line, s string) uint64 {
 	return n
 }
 
-// describe says in plain words what an entry came to.
+// describe formats the result of an entry as it appears in a script.
 func describe(table *lease.Table, c lease.Command, r lease.Result) string {
 	var b strings.Builder
-	b.WriteString(describeAnswer(c, r) + "\n")
+	b.WriteString(describeResponse(c, r) + "\n")
 	for _, e := range r.Events {
 		fmt.Fprintf(&b, "event %s: %s\n", e.Kind, e.Why())
 	}
@@ -238,7 +238,7 @@ func describe(table *lease.Table, c lease.Command, r lease.Result) string {
 		b.WriteString(describeQueue(table, r.Name))
 	}
 	for _, one := range r.Each {
-		fmt.Fprintf(&b, "%s: %s; %s", one.Name, describeAnswer(lease.Renew{}, one), describeLease(one.Lease))
+		fmt.Fprintf(&b, "%s: %s; %s", one.Name, describeResponse(lease.Renew{}, one), describeLease(one.Lease))
 	}
 	if r.Register != nil {
 		b.WriteString(describeRegister(r.Register))
@@ -246,8 +246,8 @@ func describe(table *lease.Table, c lease.Command, r lease.Result) string {
 	return b.String()
 }
 
-// describeAnswer is what the client of the command is told.
-func describeAnswer(c lease.Command, r lease.Result) string {
+// describeResponse formats the response that the client of the command receives.
+func describeResponse(c lease.Command, r lease.Result) string {
 	switch {
 	case r.Err != nil:
 		return fmt.Sprintf("refused: %v", r.Err)
@@ -300,7 +300,7 @@ func describeLease(l *lease.Lease) string {
 	return b.String()
 }
 
-// describeQueue is empty if nobody waits.
+// describeQueue formats the queue of a lease, or returns "" if there are no waiters.
 func describeQueue(table *lease.Table, name string) string {
 	var queue []string
 	for w := range table.WaitersOf(name) {

@@ -36,9 +36,9 @@ func TestTable_ExhaustiveSearch(t *testing.T) {
 		}
 	}
 	t.Logf("%d holders: %d states, %d steps", len(holders), len(seen), steps)
-	for _, story := range stories {
-		if !outcomes[story] && story != "leader" && story != "written" {
-			t.Errorf("no entry had the events %q", story)
+	for _, sequence := range eventSequences {
+		if !outcomes[sequence] && sequence != "leader" && sequence != "written" {
+			t.Errorf("no entry had the events %q", sequence)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (w *world) check(c lease.Command) lease.Result {
 	checkResult(w.t, r, e)
 	w.kept.check(w.t, w.table, r)
 	w.model.checkAgrees(w.t, w.table, r, w.model.apply(e, c))
-	// The keeper learns of changes only through the result.
+	// The leader's expiry keeper learns of changes only through the result.
 	for i, name := range names {
 		reported, now := r.For(name), w.table.Get(name)
 		if reported.Name == name && reported.Lease != now || reported.Name != name && before[i] != now {

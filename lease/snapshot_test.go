@@ -10,10 +10,9 @@ import (
 	"leasehold/lease"
 )
 
-// TestSnapshot_IsReadWhileTheTableMovesOn ensures that readers of a snapshot,
-// on other goroutines, see one unchanging state while thousands of entries are
-// applied. The race detector watches.
-func TestSnapshot_IsReadWhileTheTableMovesOn(t *testing.T) {
+// Other goroutines that read a snapshot see an unchanging state while thousands of entries are
+// applied to the table. Run this test with the race detector.
+func TestSnapshot_IsReadableDuringConcurrentApply(t *testing.T) {
 	l := newLog(t)
 	fill(l.table, &l.entry, 3000)
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -27,7 +26,7 @@ func TestSnapshot_IsReadWhileTheTableMovesOn(t *testing.T) {
 				if snapshotContents(s) != want || s.Header != header {
 					t.Errorf("the snapshot of index %d changed", header.Applied.Index)
 				}
-				// It still adds up to its hash, so nothing in it was written to.
+				// Restore verifies the hash, so it fails if any record was modified.
 				if _, err := lease.Restore(s.Header, s.Parts()); err != nil {
 					t.Error(err)
 				}
@@ -59,9 +58,8 @@ func TestSnapshot_IsReadWhileTheTableMovesOn(t *testing.T) {
 	checkRebuilds(t, l.table)
 }
 
-// TestSnapshot_TwoTablesFromOne ensures that a restored table and the one that
-// the snapshot was taken of do not write to each other's records.
-func TestSnapshot_TwoTablesFromOne(t *testing.T) {
+// Changes to a table do not affect a table that was restored from its snapshot.
+func TestSnapshot_RestoredTableIsIndependent(t *testing.T) {
 	l := newLog(t)
 	fill(l.table, &l.entry, 500)
 	other := checkRebuilds(t, l.table)
@@ -72,14 +70,14 @@ func TestSnapshot_TwoTablesFromOne(t *testing.T) {
 		l.entry.Index++
 	}
 	if contents(other) != before {
-		t.Error("the restored table changed with the first")
+		t.Error("releases in the original table changed the restored table")
 	}
 	checkRebuilds(t, other)
 }
 
-// TestSnapshot_TwoTablesFromOne_Registers ensures the same of a register that both
-// tables write to, however full its list of writes is.
-func TestSnapshot_TwoTablesFromOne_Registers(t *testing.T) {
+// Two tables that were restored from the same state can write to the same register independently,
+// for every length of the register's list of writes.
+func TestSnapshot_RestoredRegistersAreIndependent(t *testing.T) {
 	l := newLog(t)
 	for range 2 * lease.WritesKept {
 		l.apply(lease.Write{Register: "x", Value: "before"})
@@ -89,12 +87,12 @@ func TestSnapshot_TwoTablesFromOne_Registers(t *testing.T) {
 		want := contents(other)
 		third.Apply(l.entry, lease.Write{Register: "x", Value: "there", Token: 2})
 		if got := contents(other); got != want {
-			t.Fatalf("a write to one table made the other\n%sfrom\n%s", got, want)
+			t.Fatalf("a write to one table changed the other table to\n%sfrom\n%s", got, want)
 		}
 	}
 }
 
-// fill makes n grants, of fillName(0) to fillName(n-1).
+// fill acquires the n leases fillName(0) to fillName(n-1).
 func fill(table *lease.Table, e *lease.Entry, n int) {
 	for i := range n {
 		table.Apply(*e, lease.Acquire{

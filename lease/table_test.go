@@ -8,8 +8,7 @@ import (
 	"leasehold/lease"
 )
 
-// TestTable_Renew_AfterExpiry ensures that an ended grant does not come back to
-// life, and that the refusal says how it ended.
+// A renewal cannot revive an expired grant, and the refusal says how the grant ended.
 func TestTable_Renew_AfterExpiry(t *testing.T) {
 	l := newLog(t)
 	token := l.acquire("a", "alice", "r1")
@@ -21,12 +20,11 @@ func TestTable_Renew_AfterExpiry(t *testing.T) {
 		t.Errorf("ended: got %+v, want expired at %d", r.Ended, end.Entry.Index)
 	}
 	if l.table.Get("a").State() != lease.Free {
-		t.Errorf("the lease is %s again", l.table.Get("a").State())
+		t.Errorf("after the refused renewal the lease is %s, want free", l.table.Get("a").State())
 	}
 }
 
-// TestTable_Renew_LeavesTheOldGrantAlone ensures that whoever still looks at the
-// grant from before a renewal sees it as it was.
+// A renewal does not modify the Grant that a caller obtained earlier.
 func TestTable_Renew_LeavesTheOldGrantAlone(t *testing.T) {
 	l := newLog(t)
 	token := l.acquire("a", "alice", "r1")
@@ -44,9 +42,8 @@ func TestTable_Renew_LeavesTheOldGrantAlone(t *testing.T) {
 	}
 }
 
-// TestTable_Acquire_KeepsTheEntry ensures that a grant tells in which term and
-// at what wall time it was made and last renewed.
-func TestTable_Acquire_KeepsTheEntry(t *testing.T) {
+// A grant records the term and wall time of its entry, and the wall time of its last renewal.
+func TestTable_Acquire_RecordsTermAndTime(t *testing.T) {
 	table := &lease.Table{}
 	table.Apply(lease.Entry{Index: 7, Term: 2, At: 1111}, lease.Acquire{Name: "a", Holder: "h", RequestID: "r", TTL: time.Second})
 	table.Apply(lease.Entry{Index: 9, Term: 3, At: 2222}, lease.Renew{Name: "a", Holder: "h", Token: 7})
@@ -56,33 +53,32 @@ func TestTable_Acquire_KeepsTheEntry(t *testing.T) {
 		TTL: time.Second, Place: 7, Taken: true, GrantedAt: 1111, RenewedAt: 2222,
 	}
 	if got := *table.Get("a").Grant; got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+		t.Errorf("the grant is %+v, want %+v", got, want)
 	}
 }
 
-// TestTable_LastEnded_SurvivesOlderEndsOfTheName ensures that when an old end of
-// a name is forgotten, the newest one of that name is not forgotten with it.
+// When the ring evicts an old ended grant of a lease, LastEnded still finds the newer one.
 func TestTable_LastEnded_SurvivesOlderEndsOfTheName(t *testing.T) {
 	l := newLog(t)
 	first := l.acquire("a", "alice", "r1")
 	l.apply(lease.Release{Name: "a", Holder: "alice", Token: first})
 	second := l.acquire("a", "alice", "r2")
 	l.apply(lease.Release{Name: "a", Holder: "alice", Token: second})
-	l.churn(lease.EndedKept-1, "busy") // forgets the first end, not the second
+	l.churn(lease.EndedKept-1, "busy") // evicts the first ended grant, but not the second
 
 	if got := l.table.LastEnded("a"); got == nil || got.Token != second {
-		t.Fatalf("last end of a: got %+v, want that of token %d", got, second)
+		t.Fatalf("LastEnded: got %+v, want the grant of token %d", got, second)
 	}
 	wantErr(t, l.apply(lease.Acquire{Name: "a", Holder: "alice", RequestID: "r2"}), lease.ErrRequestEnded)
 	l.churn(1, "busy")
 	if got := l.table.LastEnded("a"); got != nil {
-		t.Errorf("last end of a: got %+v after %d newer ones, want none", got, lease.EndedKept)
+		t.Errorf("LastEnded: got %+v after %d newer grants ended, want nil", got, lease.EndedKept)
 	}
 }
 
-// TestTable_Acquire_OfAForgottenRequest ensures that a request id that came
-// round again is remembered for its new grant, not its old one.
-func TestTable_Acquire_OfAForgottenRequest(t *testing.T) {
+// If a request ID is reused after the table has forgotten it, a retry refers to the new grant and
+// not to the old one.
+func TestTable_Acquire_ReusesForgottenRequestID(t *testing.T) {
 	l := newLog(t)
 	first := l.acquire("a", "alice", "r1")
 	l.apply(lease.Release{Name: "a", Holder: "alice", Token: first})
@@ -98,8 +94,7 @@ func TestTable_Acquire_OfAForgottenRequest(t *testing.T) {
 	}
 }
 
-// TestTable_Ascend_StartsAtTheName ensures that a listing goes in the order of
-// the bytes of the names, from the given one on.
+// Ascend lists leases in the byte order of their names, starting at the given name.
 func TestTable_Ascend_StartsAtTheName(t *testing.T) {
 	l := newLog(t)
 	for _, name := range []string{"b", "a/b", "a", "a-b", "A", "a/b/c"} {
@@ -124,9 +119,8 @@ func TestTable_Ascend_StartsAtTheName(t *testing.T) {
 	}
 }
 
-// TestTable_ListsCanBeStopped ensures that a reader of leases or ended grants
-// may leave off after the first.
-func TestTable_ListsCanBeStopped(t *testing.T) {
+// A caller may break out of an iteration over leases or ended grants.
+func TestTable_LeaseAndEndedIteratorsStopEarly(t *testing.T) {
 	l := newLog(t)
 	l.churn(3, "a")
 	l.acquire("b", "alice", "r1")
@@ -141,12 +135,12 @@ func TestTable_ListsCanBeStopped(t *testing.T) {
 		break
 	}
 	if seen != 2 {
-		t.Errorf("got %d, want one lease and one ended grant", seen)
+		t.Errorf("the loops saw %d items, want one lease and one ended grant", seen)
 	}
 }
 
-// TestLease_State ensures that a lease with neither a grant nor a lock delay is
-// free, however it is written down.
+// State derives a lease's state from its fields. Both a nil lease and a lease with no grant and no
+// lock delay are free.
 func TestLease_State(t *testing.T) {
 	var none *lease.Lease
 	for _, tc := range []struct {
