@@ -12,8 +12,8 @@ import (
 	"leasehold/lease"
 )
 
-// BenchmarkMachine_Apply measures what a follower does for an entry of each of the commands
-// that make up most of any log, among 10,000 leases. A leader also sets deadlines.
+// BenchmarkMachine_Apply measures how long a follower takes to apply each of the most common
+// commands to a table of 10,000 leases. A leader also sets deadlines, which is not measured.
 func BenchmarkMachine_Apply(b *testing.B) {
 	for _, kind := range []string{"acquire", "renew", "release", "expire"} {
 		b.Run(kind, func(b *testing.B) {
@@ -43,8 +43,8 @@ func BenchmarkMachine_Apply(b *testing.B) {
 	}
 }
 
-// cpuTime is what this process has used. It says more than the time of day on a machine that
-// also does other work.
+// cpuTime returns the CPU time that this process has used. On a busy machine, it is more reliable
+// than elapsed time.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	syscall.Getrusage(syscall.RUSAGE_SELF, &u)
@@ -53,17 +53,17 @@ func cpuTime() time.Duration {
 
 const (
 	benchLeases = 10_000
-	benchRound  = 1000 // entries that are measured at once
+	benchRound  = 1000 // number of entries per timed round
 )
 
-// benchLog makes the entries of a log and applies them.
+// benchLog generates log entries and applies them.
 type benchLog struct {
 	b       *testing.B
 	machine *fsm.Machine
 	index   uint64
 	tokens  [benchLeases]uint64
-	renewed [benchLeases]uint64 // when it was last
-	begin   int                 // of the round
+	renewed [benchLeases]uint64 // index of each lease's last renewal
+	begin   int                 // number of the first lease of the round
 }
 
 func newBenchLog(b *testing.B) *benchLog {
@@ -74,8 +74,8 @@ func newBenchLog(b *testing.B) *benchLog {
 	return l
 }
 
-// round returns an entry of that kind for each lease of the round. They are far from each other
-// in the table.
+// round returns an entry of the given kind for each lease of the round. The leases are scattered
+// across the table.
 func (l *benchLog) round(kind string) []*raft.Log {
 	entries := make([]*raft.Log, benchRound)
 	for i := range entries {

@@ -14,10 +14,9 @@ import (
 	"leasehold/lease"
 )
 
-// BenchmarkEncoding compares this package's encoding of the two commands that
-// make up most of any log with the two that a Go program would otherwise use:
-// JSON, and the msgpack library that comes with Raft. The bytes per entry stand
-// beside the times, since every one of them is written to disk on every node.
+// BenchmarkEncoding compares this package's encoding with JSON and with the msgpack library that
+// Raft uses, for two common commands. It also reports the bytes per entry, because every node
+// writes them to disk.
 func BenchmarkEncoding(b *testing.B) {
 	acquire := lease.Acquire{
 		Name: "jobs/nightly-report", Holder: "worker-17.example.net-4711", RequestID: "0f3a9c1be2d74c55",
@@ -75,8 +74,7 @@ func benchmarkEncodings[T lease.Command](b *testing.B, command T) {
 	}
 }
 
-// BenchmarkSnapshot measures what a snapshot of a large table costs, off Raft's
-// thread: writing it, and restoring it on a follower.
+// BenchmarkSnapshot measures writing and restoring the snapshot of a large table.
 func BenchmarkSnapshot(b *testing.B) {
 	var h history
 	h.next.Term = 1
@@ -100,8 +98,8 @@ func BenchmarkSnapshot(b *testing.B) {
 	})
 }
 
-// BenchmarkMachine_RenewMany measures what a node does for an entry of many renewals
-// among 10,000 leases, per renewal.
+// BenchmarkMachine_RenewMany measures the time per renewal of applying RenewMany entries to a table
+// of 10,000 leases.
 func BenchmarkMachine_RenewMany(b *testing.B) {
 	const leases = 10_000
 	m := fsm.New(fsm.Config{Fail: func(err error) { b.Fatal(err) }})

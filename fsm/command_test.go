@@ -71,7 +71,7 @@ var anyCommand = rapid.Custom(func(t *rapid.T) lease.Command {
 	}
 })
 
-// Every command comes back from its encoding as it was.
+// Encoding and then decoding any command returns the same command.
 func TestEncodeCommand_RoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := anyCommand.Draw(t, "command")
@@ -80,13 +80,13 @@ func TestEncodeCommand_RoundTrip(t *testing.T) {
 			t.Fatalf("%#v: %v", want, err)
 		}
 		if !reflect.DeepEqual(got, want) {
-			t.Fatalf("got %#v, want %#v", got, want)
+			t.Fatalf("decoded %#v, want %#v", got, want)
 		}
 	})
 }
 
-// golden are encodings as they stand in the logs of users. A line here may be
-// added, and never changed: a node must read what an older version wrote.
+// golden lists encodings that exist in users' logs. Cases may be added but never changed, because a
+// node must be able to read what an older version wrote.
 var golden = []struct {
 	kind    string
 	bytes   string
@@ -109,7 +109,7 @@ var golden = []struct {
 	{"write", "0209" + "0178" + "00" + "ac02" + "0161", lease.Write{Register: "x", Token: 300, Lease: "a"}},
 }
 
-// The encoding of each kind is the one that logs on disk already have.
+// Each kind of command is encoded exactly as in existing logs.
 func TestEncodeCommand_Golden(t *testing.T) {
 	seen := map[string]bool{}
 	for _, g := range golden {
@@ -126,7 +126,7 @@ func TestEncodeCommand_Golden(t *testing.T) {
 			t.Errorf("%x is decoded as %#v, %v, want %#v", want, got, err, g.command)
 		}
 		if name := fsm.KindName(want); name != g.kind {
-			t.Errorf("%x is called %q, want %q", want, name, g.kind)
+			t.Errorf("KindName(%x) = %q, want %q", want, name, g.kind)
 		}
 	}
 	if len(seen) != 9 {
@@ -134,25 +134,25 @@ func TestEncodeCommand_Golden(t *testing.T) {
 	}
 }
 
-// An encoding that was cut short, or goes on, is an error at every length.
-func TestDecodeCommand_CutOrExtended(t *testing.T) {
+// DecodeCommand rejects an encoding that is truncated at any length or has trailing bytes.
+func TestDecodeCommand_RejectsTruncatedOrTrailingBytes(t *testing.T) {
 	for _, g := range golden {
 		whole, _ := hex.DecodeString(g.bytes)
 		for size := range whole {
 			if c, err := fsm.DecodeCommand(whole[:size]); err == nil {
-				t.Errorf("the first %d bytes of %x are taken for %#v", size, whole, c)
+				t.Errorf("the first %d bytes of %x decoded as %#v, want an error", size, whole, c)
 			}
 		}
 		for _, more := range []byte{0, 1, 0xff} {
 			if c, err := fsm.DecodeCommand(append(bytes.Clone(whole), more)); err == nil {
-				t.Errorf("%x followed by %02x is taken for %#v", whole, more, c)
+				t.Errorf("%x followed by %02x decoded as %#v, want an error", whole, more, c)
 			}
 		}
 	}
 }
 
-// Fields that no version writes are errors: lengths beyond the end, numbers that
-// overflow, flags that are neither 0 nor 1, TTLs beyond time.Duration.
+// DecodeCommand rejects fields that no version writes: lengths beyond the end of the data, numbers
+// that overflow, flags other than 0 and 1, and durations too long for time.Duration.
 func TestDecodeCommand_Malformed(t *testing.T) {
 	for what, text := range map[string]string{
 		"nothing":                              "",
@@ -175,13 +175,13 @@ func TestDecodeCommand_Malformed(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c, err := fsm.DecodeCommand(data); err == nil {
-			t.Errorf("%s: %x is taken for %#v", what, data, c)
+			t.Errorf("%s: %x decoded as %#v, want an error", what, data, c)
 		}
 	}
 }
 
-// A kind or a version that this one does not know, of the future or the past, is
-// told apart from damage, and named.
+// An unknown kind or version, whether older or newer, is distinguished from corruption: the error
+// is an UnknownCommandError that names both.
 func TestDecodeCommand_Unknown(t *testing.T) {
 	whole := fsm.EncodeCommand(lease.Release{Name: "a", Holder: "h", Token: 1})
 	for _, head := range [][2]byte{{2, 0}, {2, 13}, {2, 255}, {0, 1}, {1, 1}, {1, 4}, {3, 1}, {255, 255}} {
@@ -193,13 +193,13 @@ func TestDecodeCommand_Unknown(t *testing.T) {
 			t.Errorf("version %d, kind %d: got %v, want an UnknownCommandError that names them", head[0], head[1], err)
 		}
 		if name := fsm.KindName(data); name != "unknown" {
-			t.Errorf("version %d, kind %d is called %q", head[0], head[1], name)
+			t.Errorf("version %d, kind %d: KindName returned %q, want unknown", head[0], head[1], name)
 		}
 	}
 }
 
-// Whatever bytes an entry holds, decoding neither panics nor takes them for a
-// command that would be written in another way and read as a third.
+// DecodeCommand never panics, and every command that it returns survives another round trip
+// unchanged.
 func FuzzDecodeCommand(f *testing.F) {
 	for _, g := range golden {
 		data, _ := hex.DecodeString(g.bytes)
@@ -213,17 +213,17 @@ func FuzzDecodeCommand(f *testing.F) {
 		}
 		again, err := fsm.DecodeCommand(fsm.EncodeCommand(c))
 		if err != nil || !reflect.DeepEqual(again, c) {
-			t.Errorf("%x is %#v, which comes back as %#v, %v", data, c, again, err)
+			t.Errorf("%x decoded as %#v, but a round trip of that command returned %#v, %v", data, c, again, err)
 		}
 	})
 }
 
-// A revoke with the name of its operator is, to a node of an earlier version, one with a
-// longer reason: those know three fields, and stop at an entry that has more.
+// The operator's name is encoded as a suffix of a revoke's reason. Older versions know only three
+// fields of a revoke, and would stop at an entry that had a fourth.
 func TestEncodeCommand_RevokeBy(t *testing.T) {
 	signed := lease.Revoke{Name: "jobs/a", Token: 7, Reason: "the disk is full", By: "ops"}
 	as := lease.Revoke{Name: "jobs/a", Token: 7, Reason: "the disk is full (by\u00a0ops)"}
 	if got, want := fsm.EncodeCommand(signed), fsm.EncodeCommand(as); !bytes.Equal(got, want) {
-		t.Errorf("got %x, want %x", got, want)
+		t.Errorf("a revoke with By is encoded as %x, want %x", got, want)
 	}
 }

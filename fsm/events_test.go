@@ -14,25 +14,25 @@ import (
 	"leasehold/lease"
 )
 
-// follower reads the events of a machine as a stream does.
-type follower struct {
+// eventReader reads the events of a machine page by page, as an event stream does.
+type eventReader struct {
 	machine *fsm.Machine
-	place   uint64
-	late    bool     // it has come too late
+	place   uint64   // the index up to which events have been read
+	late    bool     // the events after place have been discarded
 	seen    []string // "index kind"
 }
 
-// read reads all there is, in pages of that size, and returns the last page.
-func (f *follower) read(t *testing.T, limit int) fsm.EventPage {
+// read reads all available events in pages of at most limit entries, and returns the last page.
+func (f *eventReader) read(t *testing.T, limit int) fsm.EventPage {
 	t.Helper()
 	for {
 		page := f.machine.Events(f.place, limit)
 		if len(page.Entries) > limit {
-			t.Fatalf("%d entries in a page of %d", len(page.Entries), limit)
+			t.Fatalf("a page has %d entries, want at most %d", len(page.Entries), limit)
 		}
 		if f.late = f.place < page.Floor; f.late {
 			if len(page.Entries) != 0 {
-				t.Fatalf("events after %d are given, although those up to %d are gone", f.place, page.Floor)
+				t.Fatalf("Events returned entries after index %d, although the events up to %d were discarded", f.place, page.Floor)
 			}
 			return page
 		}
@@ -51,49 +51,47 @@ func (f *follower) read(t *testing.T, limit int) fsm.EventPage {
 	}
 }
 
-// handOvers applies an acquire with a waiter, and after it n releases by which
-// the lease is handed on, with a new waiter after each. It returns what they did
-// and the next index.
-func handOvers(m *fsm.Machine, n int) (did []string, next uint64) {
+// handOvers acquires a lease and then, n times, queues a waiter and releases the lease to it. It
+// returns the resulting events as "index kind", and the next index.
+func handOvers(m *fsm.Machine, n int) (events []string, next uint64) {
 	index, holder := uint64(0), 0
 	apply := func(c lease.Command) {
 		index++
 		for _, ev := range m.Apply(entry(index, c)).(lease.Result).Events {
-			did = append(did, fmt.Sprintf("%d %s", index, ev.Kind))
+			events = append(events, fmt.Sprintf("%d %s", index, ev.Kind))
 		}
 	}
-	ask := func() {
+	acquire := func() {
 		holder++
 		apply(lease.Acquire{Name: "a", Holder: "h", RequestID: fmt.Sprint(holder), TTL: time.Second, Wait: time.Second})
 	}
-	ask()
+	acquire()
 	token := index
 	for range n {
-		ask()
+		acquire()
 		apply(lease.Release{Name: "a", Holder: "h", Token: token})
 		token = index
 	}
-	return did, index + 1
+	return events, index + 1
 }
 
-// A reader sees every event once and in order, whatever the size of its pages,
-// and from any place on.
+// A reader sees every event exactly once and in order, for any page size and starting index.
 func TestMachine_Events(t *testing.T) {
 	m := fsm.New(fsm.Config{Fail: noFailure(t)})
 	if page := m.Events(0, 10); len(page.Entries) != 0 || page.UpTo != 0 || page.Floor != 0 {
-		t.Errorf("a new machine has %+v", page)
+		t.Errorf("a new machine returned the page %+v, want an empty page", page)
 	}
-	did, next := handOvers(m, 20)
+	events, next := handOvers(m, 20)
 	for _, limit := range []int{1, 2, 7, 1000} {
 		for from := range next {
-			f := &follower{machine: m, place: from}
+			f := &eventReader{machine: m, place: from}
 			page := f.read(t, limit)
-			want := did
+			want := events
 			for len(want) > 0 && index(want[0]) <= from {
 				want = want[1:]
 			}
 			if !slices.Equal(f.seen, want) || page.Floor != 0 || page.UpTo != next-1 {
-				t.Errorf("from %d, %d a page: %v, want %v", from, limit, f.seen, want)
+				t.Errorf("after index %d with pages of %d: got %v, want %v", from, limit, f.seen, want)
 			}
 		}
 	}
@@ -104,67 +102,67 @@ func index(event string) (i uint64) {
 	return i
 }
 
-// An entry without events moves the place of a reader on: "everything up to here"
-// is true of it too.
-func TestMachine_Events_EntryWithout(t *testing.T) {
+// An entry without events still advances the reader's position.
+func TestMachine_Events_EntryWithoutEventsAdvancesReader(t *testing.T) {
 	m := fsm.New(fsm.Config{Fail: noFailure(t)})
-	same := lease.Acquire{Name: "a", Holder: "h", RequestID: "r", TTL: time.Second}
-	m.Apply(entry(5, same))
-	m.Apply(entry(9, same)) // replayed
-	f := &follower{machine: m}
+	acquire := lease.Acquire{Name: "a", Holder: "h", RequestID: "r", TTL: time.Second}
+	m.Apply(entry(5, acquire))
+	m.Apply(entry(9, acquire)) // replayed
+	f := &eventReader{machine: m}
 	f.read(t, 10)
 	if fmt.Sprint(f.seen) != "[5 granted]" || f.place != 9 {
-		t.Errorf("seen %v, place %d; want the grant, and place 9", f.seen, f.place)
+		t.Errorf("the reader saw %v and is at index %d, want the grant and index 9", f.seen, f.place)
 	}
 }
 
-// A place in the future is no error, and nothing comes before it is reached.
-func TestMachine_Events_Future(t *testing.T) {
+// A reader may start at an index that has not been applied yet. It receives no events until the log
+// has passed that index.
+func TestMachine_Events_StartAtFutureIndex(t *testing.T) {
 	m := fsm.New(fsm.Config{Fail: noFailure(t)})
-	f := &follower{machine: m, place: 3}
+	f := &eventReader{machine: m, place: 3}
 	handOvers(m, 1)
 	if f.read(t, 10); len(f.seen) != 0 || f.place != 3 {
-		t.Errorf("after 3 entries: %v, place %d", f.seen, f.place)
+		t.Errorf("after 3 entries the reader saw %v and is at index %d, want no events and index 3", f.seen, f.place)
 	}
 	m.Apply(entry(4, lease.Lead{Node: "n2"}))
 	if f.read(t, 10); fmt.Sprint(f.seen) != "[4 leader]" {
-		t.Errorf("after 4 entries: %v", f.seen)
+		t.Errorf("after 4 entries the reader saw %v, want [4 leader]", f.seen)
 	}
 	if page := m.Events(1<<64-1, 10); len(page.Entries) != 0 || page.UpTo != 4 {
-		t.Errorf("at the end of all numbers: %+v", page)
+		t.Errorf("after the largest index: got %+v, want no entries and UpTo 4", page)
 	}
 }
 
-// At least EventsKept events are kept, and no part of an entry: the ring goes
-// round three times with entries of one and of two events.
-func TestMachine_Events_Wrap(t *testing.T) {
+// The ring keeps at least the latest EventsKept events, and discards only whole entries. The test
+// fills it three times over with entries of one and of two events.
+func TestMachine_Events_RingKeepsLatestWholeEntries(t *testing.T) {
 	m := fsm.New(fsm.Config{Fail: noFailure(t)})
-	did, _ := handOvers(m, fsm.EventsKept)
+	events, _ := handOvers(m, fsm.EventsKept)
 	page := m.Events(0, 10)
 	if page.Floor == 0 || len(page.Entries) != 0 {
-		t.Fatalf("after %d events nothing is gone", len(did))
+		t.Fatalf("after %d events none has been discarded", len(events))
 	}
-	f := &follower{machine: m, place: page.Floor}
+	f := &eventReader{machine: m, place: page.Floor}
 	f.read(t, 100)
 	if n := len(f.seen); n < fsm.EventsKept || n > fsm.EventsKept+1 {
 		t.Errorf("%d events are kept, want %d, or one more", n, fsm.EventsKept)
 	}
-	kept := did[len(did)-len(f.seen):]
+	kept := events[len(events)-len(f.seen):]
 	if !slices.Equal(f.seen, kept) {
-		t.Error("those that are kept are not the latest")
+		t.Error("the retained events are not the latest events")
 	}
-	if before := did[len(did)-len(f.seen)-1]; index(before) != page.Floor {
-		t.Errorf("the floor is %d, the last event that is gone is %s", page.Floor, before)
+	if before := events[len(events)-len(f.seen)-1]; index(before) != page.Floor {
+		t.Errorf("the floor is %d, want the index of the last discarded event, %s", page.Floor, before)
 	}
-	late := &follower{machine: m, place: page.Floor - 1}
+	late := &eventReader{machine: m, place: page.Floor - 1}
 	if late.read(t, 10); !late.late {
-		t.Error("a reader from below the floor is not told so")
+		t.Error("a reader below the floor cannot tell that it missed events")
 	}
 }
 
-// A snapshot has no events in it: all up to its index are gone, and a reader that
-// had not come so far learns it at once.
-func TestMachine_Events_Restore(t *testing.T) {
+// A snapshot contains no events, so Restore discards all events up to its index. A waiting reader
+// is woken, and learns that it has missed events.
+func TestMachine_Events_RestoreDiscardsEarlierEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from := fsm.New(fsm.Config{Fail: noFailure(t)})
 		_, next := handOvers(from, 10)
@@ -177,19 +175,19 @@ func TestMachine_Events_Restore(t *testing.T) {
 		m := fsm.New(fsm.Config{Fail: noFailure(t)})
 		defer announcing(m)()
 		handOvers(m, 3)
-		f := &follower{machine: m}
+		f := &eventReader{machine: m}
 		news := f.read(t, 10).News
 		if err := m.Restore(io.NopCloser(bytes.NewReader(sink.Bytes()))); err != nil {
 			t.Fatal(err)
 		}
 		<-news
 		if page := f.read(t, 10); !f.late || page.Floor != next-1 {
-			t.Errorf("the reader was not told that the events up to %d are gone: %+v", next-1, page)
+			t.Errorf("got the page %+v, want it to report that the events up to %d were discarded", page, next-1)
 		}
-		g := &follower{machine: m, place: next - 1}
+		g := &eventReader{machine: m, place: next - 1}
 		m.Apply(entry(next, lease.Lead{Node: "n2"}))
 		if g.read(t, 10); g.late || fmt.Sprint(g.seen) != fmt.Sprintf("[%d leader]", next) {
-			t.Errorf("a reader from the snapshot on sees %v", g.seen)
+			t.Errorf("a reader that starts at the snapshot's index saw %v, want only the next leader event", g.seen)
 		}
 	})
 }
@@ -207,17 +205,17 @@ func announcing(m *fsm.Machine) (stop func()) {
 	}
 }
 
-// News comes to every reader, and none is lost between reading and waiting. An
-// entry without events is none.
-func TestMachine_Events_News(t *testing.T) {
+// The News channel wakes every reader, and no wakeup is lost between reading a page and waiting. An
+// entry without events wakes no reader.
+func TestMachine_Events_NewsWakesEveryReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fsm.New(fsm.Config{Fail: noFailure(t)})
 		defer announcing(m)()
-		same := lease.Acquire{Name: "a", Holder: "h", RequestID: "r", TTL: time.Second}
-		m.Apply(entry(1, same))
+		acquire := lease.Acquire{Name: "a", Holder: "h", RequestID: "r", TTL: time.Second}
+		m.Apply(entry(1, acquire))
 		synctest.Wait()
 		page := m.Events(1, 10)
-		m.Apply(entry(2, same)) // replayed
+		m.Apply(entry(2, acquire)) // replayed
 		synctest.Wait()
 		select {
 		case <-page.News:
@@ -226,11 +224,11 @@ func TestMachine_Events_News(t *testing.T) {
 		}
 
 		const readers, entries = 50, 400
-		followers := make([]*follower, readers)
+		eventReaders := make([]*eventReader, readers)
 		var all sync.WaitGroup
-		for i := range followers {
-			f := &follower{machine: m, place: 2}
-			followers[i] = f
+		for i := range eventReaders {
+			f := &eventReader{machine: m, place: 2}
+			eventReaders[i] = f
 			all.Go(func() {
 				for {
 					page := f.read(t, 1+i)
@@ -244,11 +242,11 @@ func TestMachine_Events_News(t *testing.T) {
 		for i := range entries {
 			m.Apply(entry(uint64(3+i), lease.Lead{Node: "n1"}))
 			if i%10 == 0 {
-				synctest.Wait() // they all sleep, so they depend on being woken
+				synctest.Wait() // all readers are now blocked, so they depend on a wakeup
 			}
 		}
 		all.Wait()
-		for _, f := range followers {
+		for _, f := range eventReaders {
 			if len(f.seen) != entries {
 				t.Errorf("a reader has seen %d of %d events", len(f.seen), entries)
 			}
@@ -269,12 +267,12 @@ func TestEventEntry_Encoded_Once(t *testing.T) {
 	for range 8 {
 		all.Go(func() {
 			if got := m.Events(0, 1).Entries[0].Encoded(encode); string(got) != "n1" {
-				t.Errorf("encoded as %q", got)
+				t.Errorf("Encoded returned %q, want n1", got)
 			}
 		})
 	}
 	all.Wait()
 	if calls != 1 {
-		t.Errorf("encoded %d times", calls)
+		t.Errorf("the entry was encoded %d times, want once", calls)
 	}
 }

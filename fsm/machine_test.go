@@ -15,18 +15,18 @@ import (
 
 var at = time.UnixMilli(1_700_000_000_000)
 
-// entry is a log entry that carries c.
+// entry returns a log entry that contains c.
 func entry(index uint64, c lease.Command) *raft.Log {
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: fsm.EncodeCommand(c), AppendedAt: at}
 }
 
-// noFailure is for machines that must not fail.
+// noFailure returns a Config.Fail function that fails the test.
 func noFailure(t *testing.T) func(error) {
 	return func(err error) { t.Errorf("the machine has failed: %v", err) }
 }
 
-// An entry's index, term and wall time reach the table, its result goes to the
-// proposer and to Observe, and the state hash after it can be asked for.
+// Apply passes an entry's index, term and wall time to the table, and returns the result to both
+// the proposer and Observe. HashAt then returns the state hash after that entry.
 func TestMachine_Apply(t *testing.T) {
 	var observed []lease.Result
 	m := fsm.New(fsm.Config{Fail: noFailure(t), Observe: func(r lease.Result) { observed = append(observed, r) }})
@@ -37,7 +37,7 @@ func TestMachine_Apply(t *testing.T) {
 		t.Fatalf("the response is %+v, want a result of entry %+v", r, want)
 	}
 	if g := r.Lease.Grant; g.Token != 7 || g.Term != 3 || g.GrantedAt != at.UnixMilli() {
-		t.Errorf("the grant is %+v", g)
+		t.Errorf("the grant is %+v, want the entry's index 7, term 3 and wall time", g)
 	}
 	if len(observed) != 1 || observed[0].Entry != r.Entry {
 		t.Errorf("observed %+v, want the one result", observed)
@@ -55,9 +55,9 @@ func TestMachine_Apply(t *testing.T) {
 	}
 }
 
-// An entry that this version cannot read stops the machine: Fail is called once,
-// neither that entry nor any after it has an effect, each of them is answered by
-// an error, and no snapshot is made or taken in.
+// An entry that this version cannot decode stops the machine. Fail is called once, that entry and
+// all later entries return the error and have no effect, and the machine neither takes nor restores
+// a snapshot.
 func TestMachine_Apply_UnreadableEntry_Stops(t *testing.T) {
 	for what, data := range map[string][]byte{
 		"an unknown kind":    {2, 99},
@@ -76,28 +76,28 @@ func TestMachine_Apply_UnreadableEntry_Stops(t *testing.T) {
 			m.Apply(entry(1, lease.Acquire{Name: "a", Holder: "h", RequestID: "r", TTL: time.Second}))
 			before := m.State().Header
 
-			good := small(t)
+			good := smallSnapshot(t)
 			for i, l := range []*raft.Log{
 				{Index: 2, Term: 1, Type: raft.LogCommand, Data: data},
 				entry(3, lease.Acquire{Name: "b", Holder: "h", RequestID: "r", TTL: time.Second}),
 				{Index: 4, Term: 1, Type: raft.LogCommand, Data: data},
 			} {
 				if response := m.Apply(l); response != any(failures[0]) {
-					t.Errorf("entry %d comes to %v, want the failure", i+2, response)
+					t.Errorf("entry %d returned %v, want the failure", i+2, response)
 				}
 			}
 			if s, err := m.Snapshot(); err == nil {
-				t.Errorf("it gives a snapshot: %+v", s)
+				t.Errorf("the failed machine returned the snapshot %+v, want an error", s)
 			}
 			if err := m.Restore(io.NopCloser(bytes.NewReader(good))); err == nil {
-				t.Error("it takes a snapshot in")
+				t.Error("the failed machine restored a snapshot, want an error")
 			}
 			if len(failures) != 1 {
 				t.Fatalf("Fail was called %d times, want once: %v", len(failures), failures)
 			}
 			var unknown *fsm.UnknownCommandError
 			if isUnknown := errors.As(failures[0], &unknown); isUnknown != (len(data) == 2) {
-				t.Errorf("the failure is %v", failures[0])
+				t.Errorf("the failure is %v, want an UnknownCommandError only for an unknown kind or version", failures[0])
 			}
 			if after := m.State().Header; after != before || observed != 1 {
 				t.Errorf("the entry had an effect: %+v, was %+v; %d results observed", after, before, observed)
@@ -106,8 +106,8 @@ func TestMachine_Apply_UnreadableEntry_Stops(t *testing.T) {
 	}
 }
 
-// A machine that is given a snapshot has the state, and says so; one that is
-// given a damaged snapshot keeps the state it had.
+// Restore replaces the state and calls Config.Restored. A corrupt snapshot leaves the state
+// unchanged.
 func TestMachine_Restore(t *testing.T) {
 	from := fsm.New(fsm.Config{Fail: noFailure(t)})
 	from.Apply(entry(1, lease.Lead{Node: "n1", Address: "n1:1", ClusterID: "c"}))
@@ -117,7 +117,7 @@ func TestMachine_Restore(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := from.State().Header
-	from.Apply(entry(3, lease.Release{Name: "a", Holder: "h", Token: 2})) // after it was taken
+	from.Apply(entry(3, lease.Release{Name: "a", Holder: "h", Token: 2})) // must not appear in the snapshot
 	sink := &sink{}
 	if err := taken.Persist(sink); err != nil || !sink.closed || sink.cancelled {
 		t.Fatalf("persist: %v, closed %v, cancelled %v", err, sink.closed, sink.cancelled)

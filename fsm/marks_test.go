@@ -19,7 +19,7 @@ func TestMachine_Marks_CheckpointOutlivesRecentEntries(t *testing.T) {
 	}
 	checkpoint, latest := marks[0], marks[1]
 	if checkpoint.Index != 768 || latest.Index != 1000 {
-		t.Fatalf("the marks after entry 1000 are %v", marks)
+		t.Fatalf("the marks after entry 1000 are %v, want the indexes 768 and 1000", marks)
 	}
 	if hash, known := m.HashAt(checkpoint.Index); !known || hash != checkpoint.Hash {
 		t.Errorf("the hash at the checkpoint is %x, %v, want %x", hash, known, checkpoint.Hash)

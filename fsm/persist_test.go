@@ -13,7 +13,8 @@ import (
 	"leasehold/lease"
 )
 
-// Between Persist and Release, Raft records the snapshot as its newest. No newer one may come between.
+// Between Persist and Release, Raft records the snapshot as its newest, so a newer snapshot must
+// not be restored during that time.
 func TestSnapshot_Persist_RestoreWaitsForRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fsm.New(fsm.Config{Fail: noFailure(t)})
@@ -21,11 +22,11 @@ func TestSnapshot_Persist_RestoreWaitsForRelease(t *testing.T) {
 		if err := taken.Persist(&sink{}); err != nil {
 			t.Fatal(err)
 		}
-		newer, restored := small(t), make(chan error, 1)
+		newer, restored := smallSnapshot(t), make(chan error, 1)
 		go func() { restored <- m.Restore(io.NopCloser(bytes.NewReader(newer))) }()
 		synctest.Wait()
 		if len(restored) > 0 {
-			t.Error("Restore did not wait")
+			t.Error("Restore returned before the persisted snapshot was released")
 		}
 		taken.Release()
 		if err := <-restored; err != nil {
@@ -34,19 +35,19 @@ func TestSnapshot_Persist_RestoreWaitsForRelease(t *testing.T) {
 	})
 }
 
-// A snapshot of the state before a Restore is dropped, and does not hinder later ones.
+// Persist cancels a snapshot that was taken before a Restore. Later snapshots still work.
 func TestSnapshot_Persist_AfterRestore_Cancels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fsm.New(fsm.Config{Fail: noFailure(t)})
 		unused, _ := m.Snapshot()
 		unused.Release()
 		before, _ := m.Snapshot()
-		if err := m.Restore(io.NopCloser(bytes.NewReader(small(t)))); err != nil {
+		if err := m.Restore(io.NopCloser(bytes.NewReader(smallSnapshot(t)))); err != nil {
 			t.Fatal(err)
 		}
 		dropped := &sink{}
 		if err := before.Persist(dropped); err == nil || !dropped.cancelled || dropped.closed {
-			t.Errorf("persist: %v, cancelled %v, closed %v", err, dropped.cancelled, dropped.closed)
+			t.Errorf("Persist returned %v (cancelled %v, closed %v), want an error and a cancelled sink", err, dropped.cancelled, dropped.closed)
 		}
 		before.Release()
 		after, _ := m.Snapshot()
@@ -57,15 +58,15 @@ func TestSnapshot_Persist_AfterRestore_Cancels(t *testing.T) {
 	})
 }
 
-// A snapshot that cannot be written is cancelled, so that it is never taken for
-// a whole one.
+// Persist cancels a snapshot that cannot be written, so that a partial snapshot is never mistaken
+// for a complete one.
 func TestSnapshot_Persist_FullDisk_Cancels(t *testing.T) {
 	m := fsm.New(fsm.Config{Fail: noFailure(t)})
 	m.Apply(entry(1, lease.Lead{Node: "n1"}))
 	taken, _ := m.Snapshot()
 	full := &sink{room: -1}
 	if err := taken.Persist(full); !errors.Is(err, errFull) || !full.cancelled || full.closed {
-		t.Errorf("persist: %v, cancelled %v, closed %v", err, full.cancelled, full.closed)
+		t.Errorf("Persist returned %v (cancelled %v, closed %v), want errFull and a cancelled sink", err, full.cancelled, full.closed)
 	}
 }
 

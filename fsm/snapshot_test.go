@@ -40,7 +40,7 @@ func (h *history) grow(rnd *rand.Rand, n int) {
 	}
 }
 
-// draw draws a command by what the table holds.
+// draw draws a random command that suits the table's current state.
 func (h *history) draw(rnd *rand.Rand) lease.Command {
 	name, what := fmt.Sprintf("jobs/%d", rnd.IntN(40)), rnd.IntN(14)
 	held := h.table.Get(name)
@@ -87,14 +87,14 @@ func encode(t tester, table *lease.Table) []byte {
 	return out.Bytes()
 }
 
-// tester is what both *testing.T and *rapid.T offer.
+// tester is the common subset of *testing.T and *rapid.T.
 type tester interface {
 	Helper()
 	Fatalf(format string, args ...any)
 }
 
-// same fails the test unless both tables hold the same, record by record.
-func same(t tester, got, want *lease.Table) {
+// checkSameTable fails the test unless both tables have the same header and records.
+func checkSameTable(t tester, got, want *lease.Table) {
 	t.Helper()
 	a, b := got.Snapshot(), want.Snapshot()
 	if a.Header != b.Header {
@@ -114,8 +114,8 @@ func same(t tester, got, want *lease.Table) {
 	}
 }
 
-// What is restored from a snapshot is the state, and from there on the same
-// commands lead to the same states and bytes.
+// A restored table equals the original, and the same further commands lead both to the same state
+// and the same snapshot bytes.
 func TestSnapshot_RoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var h history
@@ -126,20 +126,19 @@ func TestSnapshot_RoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatalf("read: %v", err)
 		}
-		same(t, restored, &h.table)
+		checkSameTable(t, restored, &h.table)
 
 		other := &history{table: *restored, next: h.next}
 		h.grow(rand.New(rand.NewPCG(seed, 1)), 50)
 		other.grow(rand.New(rand.NewPCG(seed, 1)), 50)
-		same(t, &other.table, &h.table)
+		checkSameTable(t, &other.table, &h.table)
 		if !bytes.Equal(encode(t, &other.table), encode(t, &h.table)) {
 			t.Fatalf("equal states have different bytes")
 		}
 	})
 }
 
-// A full ring of ended grants survives a snapshot, and so does the place in it
-// where the next one goes.
+// A snapshot preserves a full ring of ended grants, including the position of the next write.
 func TestSnapshot_RoundTrip_FullRing(t *testing.T) {
 	var h history
 	h.next.Term = 1
@@ -158,20 +157,19 @@ func TestSnapshot_RoundTrip_FullRing(t *testing.T) {
 		other := &history{table: *restored, next: h.next}
 		churn(&h, 5)
 		churn(other, 5)
-		same(t, &other.table, &h.table)
+		checkSameTable(t, &other.table, &h.table)
 	}
 }
 
-// Equal states have equal bytes, whichever way they were reached: by the log
-// alone, or by a snapshot and the rest of the log, or by names that came and
-// went in another order of the tree's growth.
+// Equal states have equal snapshot bytes, whether they were reached by the log alone or by a
+// snapshot and the rest of the log, although the trees then grew in different orders.
 func TestWriteSnapshot_DeterministicBytes(t *testing.T) {
 	var whole history
 	rnd := rand.New(rand.NewPCG(3, 4))
 	whole.grow(rnd, 400)
 	want := encode(t, &whole.table)
 	if h := whole.table.Snapshot().Header; h.Waiters < 5 || h.Registers < 3 || !hasCooling(&whole.table) {
-		t.Fatalf("the state is too plain to prove much: %+v", h)
+		t.Fatalf("the state has too few waiters, registers or cooling leases for this test: %+v", h)
 	}
 	for cut := range 20 {
 		var h history
@@ -184,7 +182,7 @@ func TestWriteSnapshot_DeterministicBytes(t *testing.T) {
 		rest := &history{table: *restored, next: h.next}
 		rest.grow(rnd, 400-cut*20)
 		if got := encode(t, &rest.table); !bytes.Equal(got, want) {
-			t.Errorf("by a snapshot after %d commands the bytes differ", cut*20)
+			t.Errorf("with a restore after %d commands, the final snapshot has different bytes", cut*20)
 		}
 	}
 	if !bytes.Equal(encode(t, &whole.table), want) {
@@ -201,10 +199,9 @@ func hasCooling(table *lease.Table) bool {
 	return false
 }
 
-// small is a snapshot with a record of every sort, for damage at every place: a
-// held lease with and without waiters, one that is cooling, two registers, and
-// grants that ended.
-func small(t tester) []byte {
+// smallSnapshot returns a snapshot that has every kind of record and is small enough to corrupt at every
+// byte: held leases with and without waiters, a cooling lease, two registers and ended grants.
+func smallSnapshot(t tester) []byte {
 	h := history{}
 	h.next.Term = 1
 	h.apply(lease.Lead{Node: "n1", Address: "n1:8000", ClusterID: "c1"})
@@ -221,48 +218,48 @@ func small(t tester) []byte {
 	h.apply(lease.Write{Register: "x", Value: "w", Token: 3})
 	h.apply(lease.Write{Register: "y"})
 	if s := h.table.Snapshot().Header; s.Leases != 3 || s.Waiters != 3 || s.Registers != 2 || s.EndedEver != 2 || !hasCooling(&h.table) {
-		t.Fatalf("the small snapshot is not what it should be: %+v", s)
+		t.Fatalf("the small snapshot has the header %+v, want 3 leases (one cooling), 3 waiters, 2 registers and 2 ended grants", s)
 	}
 	return encode(t, &h.table)
 }
 
-// The encoding is the one that snapshots on disk already have.
+// A snapshot is encoded exactly as existing snapshots on disk are.
 func TestWriteSnapshot_Golden(t *testing.T) {
 	const want = "a233081a87c4851b843763224c69b969fa05fbed41b9347406ba18bef66b12e4"
-	if got := fmt.Sprintf("%x", sha256.Sum256(small(t))); got != want {
-		t.Errorf("the bytes have the hash %s, want %s: nodes could not read the snapshots that they have", got, want)
+	if got := fmt.Sprintf("%x", sha256.Sum256(smallSnapshot(t))); got != want {
+		t.Errorf("the snapshot has SHA-256 %s, want %s; a changed format would make existing snapshots unreadable", got, want)
 	}
 }
 
-// A snapshot that is cut short or goes on is an error, at every length.
-func TestReadSnapshot_CutOrExtended(t *testing.T) {
-	whole := small(t)
+// ReadSnapshot rejects a snapshot that is truncated at any length or has a trailing byte.
+func TestReadSnapshot_RejectsTruncatedOrTrailingBytes(t *testing.T) {
+	whole := smallSnapshot(t)
 	for size := range whole {
 		if _, err := fsm.ReadSnapshot(bytes.NewReader(whole[:size])); err == nil {
-			t.Errorf("the first %d of %d bytes are taken for a snapshot", size, len(whole))
+			t.Errorf("ReadSnapshot accepted the first %d of %d bytes", size, len(whole))
 		}
 	}
 	if _, err := fsm.ReadSnapshot(bytes.NewReader(append(bytes.Clone(whole), 0))); err == nil {
-		t.Error("a snapshot that goes on after its end is accepted")
+		t.Error("ReadSnapshot accepted a snapshot with a trailing byte")
 	}
 }
 
-// A snapshot in which any one bit is wrong is an error, never another state.
+// ReadSnapshot detects every single flipped bit, and never returns a different state.
 func TestReadSnapshot_FlippedBit(t *testing.T) {
-	whole := small(t)
+	whole := smallSnapshot(t)
 	for i := range whole {
 		for bit := range 8 {
 			damaged := bytes.Clone(whole)
 			damaged[i] ^= 1 << bit
 			if table, err := fsm.ReadSnapshot(bytes.NewReader(damaged)); err == nil {
-				t.Errorf("with bit %d of byte %d wrong it is taken for %+v", bit, i, table.Snapshot().Header)
+				t.Errorf("with bit %d of byte %d flipped, ReadSnapshot returned %+v, want an error", bit, i, table.Snapshot().Header)
 			}
 		}
 	}
 }
 
-// largest is a state whose records are as large as clients can make them, with a
-// register that keeps as many writes as it can.
+// largest returns a table whose records are as large as clients can make them, and its snapshot.
+// Its register has a full list of writes.
 func largest(t tester) (*lease.Table, []byte) {
 	name := func(c string) string { return strings.Repeat(c, lease.MaxNameLen) }
 	holder, id := strings.Repeat("h", lease.MaxHolderLen), strings.Repeat("r", lease.MaxRequestIDLen)
@@ -282,18 +279,18 @@ func largest(t tester) (*lease.Table, []byte) {
 	return &h.table, encode(t, &h.table)
 }
 
-// The largest records that clients can make are read again.
+// The largest records that clients can create survive a round trip.
 func TestSnapshot_RoundTrip_LargestRecords(t *testing.T) {
 	want, data := largest(t)
 	got, err := fsm.ReadSnapshot(bytes.NewReader(data))
 	if err != nil {
 		t.Fatal(err)
 	}
-	same(t, got, want)
+	checkSameTable(t, got, want)
 }
 
-// A register that keeps 16 writes is where a wrong count could be taken for the
-// end of them. Whatever one bit is wrong, it is noticed.
+// ReadSnapshot also detects every flipped bit in a register with the maximum of 16 writes, where a
+// count that is too high could otherwise be mistaken for the maximum.
 func TestReadSnapshot_FlippedBit_FullRegister(t *testing.T) {
 	h := history{}
 	h.next.Term = 1
@@ -306,17 +303,16 @@ func TestReadSnapshot_FlippedBit_FullRegister(t *testing.T) {
 			damaged := bytes.Clone(whole)
 			damaged[i] ^= 1 << bit
 			if _, err := fsm.ReadSnapshot(bytes.NewReader(damaged)); err == nil {
-				t.Errorf("bit %d of byte %d is wrong, and the snapshot is taken", bit, i)
+				t.Errorf("with bit %d of byte %d flipped, ReadSnapshot accepted the snapshot", bit, i)
 			}
 		}
 	}
 }
 
-// A snapshot by another version, of the future or the past, is refused by its
-// number.
+// ReadSnapshot rejects an unsupported version, older or newer, and names it in the error.
 func TestReadSnapshot_OtherVersion(t *testing.T) {
 	for _, version := range []byte{0, 1, 4, 255} {
-		data := small(t)
+		data := smallSnapshot(t)
 		data[len("leasehold snapshot")] = version
 		_, err := fsm.ReadSnapshot(bytes.NewReader(data))
 		if want := fmt.Sprintf("unsupported snapshot version %d: this version of leasehold reads versions 2 to 3", version); err == nil || err.Error() != want {
@@ -325,17 +321,16 @@ func TestReadSnapshot_OtherVersion(t *testing.T) {
 	}
 }
 
-// A snapshot does not grow with the names that came and went, the acquires that
-// were refused and the waiters that gave up; only the ring of ended grants stays,
-// whose 1,024 records are there before as after.
+// Freed names, refused acquires and abandoned waiters do not make a snapshot grow. Only the ring of
+// 1,024 ended grants remains, and it is full at both measurements.
 func TestWriteSnapshot_FreedNamesCostNothing(t *testing.T) {
 	names := 50_000
 	if testing.Short() {
 		names = 5000
 	}
 	h := history{}
-	h.next = lease.Entry{Index: 1 << 20, Term: 1, At: 1 << 41} // so that numbers are as long before as after
-	comeAndGo := func(from, to int) {
+	h.next = lease.Entry{Index: 1 << 20, Term: 1, At: 1 << 41} // large enough that the varints keep their length
+	acquireAndFree := func(from, to int) {
 		for i := from; i < to; i++ {
 			name, id := fmt.Sprintf("jobs/%08d", i), fmt.Sprintf("request-%08d", i)
 			token := h.apply(lease.Acquire{Name: name, Holder: "alice", RequestID: id, TTL: time.Second, LockDelay: time.Second}).Lease.Grant.Token
@@ -350,24 +345,23 @@ func TestWriteSnapshot_FreedNamesCostNothing(t *testing.T) {
 			h.apply(lease.Reopen{Name: name, Token: token})
 		}
 	}
-	comeAndGo(0, lease.EndedKept)
+	acquireAndFree(0, lease.EndedKept)
 	before := len(encode(t, &h.table))
-	comeAndGo(lease.EndedKept, names)
+	acquireAndFree(lease.EndedKept, names)
 	after := len(encode(t, &h.table))
-	// The count of all ended grants may have become a byte longer, and the hash is
-	// a number of any length.
+	// Allow for two varints that may have grown: the count of ended grants and the hash.
 	if after > before+16 {
 		t.Errorf("the snapshot has grown from %d to %d bytes", before, after)
 	}
 	if s := h.table.Snapshot().Header; s.Leases != 0 || s.Waiters != 0 || s.EndedEver != uint64(names) {
-		t.Errorf("what is left is %+v", s)
+		t.Errorf("the header is %+v, want no leases, no waiters and %d ended grants", s, names)
 	}
 }
 
-// Bytes of any kind neither panic nor allocate without bound, and what is
-// accepted is a state whose own snapshot is accepted too.
+// No input makes ReadSnapshot panic or allocate without bound, and every table that it returns
+// survives another round trip.
 func FuzzReadSnapshot(f *testing.F) {
-	f.Add(small(f))
+	f.Add(smallSnapshot(f))
 	f.Add(encode(f, new(lease.Table)))
 	f.Add([]byte("leasehold snapshot\x01"))
 	f.Add([]byte("leasehold snapshot\x02"))
@@ -382,6 +376,6 @@ func FuzzReadSnapshot(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		same(t, again, table)
+		checkSameTable(t, again, table)
 	})
 }
