@@ -17,13 +17,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-func create(t *testing.T, folder string, hosts ...string) Files {
+func create(t *testing.T, dir string, hosts ...string) Files {
 	t.Helper()
-	cert, err := Create(folder, hosts...)
+	cert, err := Create(dir, hosts...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Files{Cert: cert, Key: strings.TrimSuffix(cert, ".pem") + "-key.pem", CA: filepath.Join(folder, "ca.pem"), Host: hosts[0]}
+	return Files{Cert: cert, Key: strings.TrimSuffix(cert, ".pem") + "-key.pem", CA: filepath.Join(dir, "ca.pem"), Host: hosts[0]}
 }
 
 func open(t *testing.T, f Files) *Node {
@@ -36,8 +36,8 @@ func open(t *testing.T, f Files) *Node {
 	return n
 }
 
-// shake makes a connection of both configurations, and gives what the server came to.
-func shake(t *testing.T, server, client *tls.Config) error {
+// handshake runs a TLS handshake between the two configurations, and returns the server's error.
+func handshake(t *testing.T, server, client *tls.Config) error {
 	t.Helper()
 	here, there := net.Pipe()
 	defer here.Close()
@@ -53,14 +53,14 @@ func shake(t *testing.T, server, client *tls.Config) error {
 			there.Close()
 			return
 		}
-		_, _ = c.Read(make([]byte, 1)) // until the server has read the certificate and hung up
+		_, _ = c.Read(make([]byte, 1)) // blocks until the server has read the certificate and disconnected
 	}()
 	return tls.Server(here, server).Handshake()
 }
 
-// Only whoever has a certificate of our authority is taken for a node, and a client is
-// asked for none.
-func TestNode_WhoIsLetIn(t *testing.T) {
+// A peer that connects as a node needs a certificate from the cluster's CA. An ordinary client
+// needs no certificate.
+func TestNode_RequiresClusterCertificateFromNodesOnly(t *testing.T) {
 	ours, theirs := t.TempDir(), t.TempDir()
 	n1 := open(t, create(t, ours, "10.0.0.1"))
 	n2 := open(t, create(t, ours, "n2.example", "10.0.0.2"))
@@ -69,13 +69,13 @@ func TestNode_WhoIsLetIn(t *testing.T) {
 	trust := x509.NewCertPool()
 	pem, err := os.ReadFile(filepath.Join(ours, "ca.pem"))
 	if err != nil || !trust.AppendCertsFromPEM(pem) {
-		t.Fatal("no authority", err)
+		t.Fatal("cannot load the CA:", err)
 	}
 	user := &tls.Config{RootCAs: trust, ServerName: "10.0.0.1"}
 	nameless := user.Clone()
 	nameless.NextProtos = []string{Protocol}
 	intruder := stranger.Client("10.0.0.1")
-	intruder.RootCAs = trust // it lets us in, do we let it in?
+	intruder.RootCAs = trust // the intruder trusts the server, so only the server can reject the handshake
 	for _, c := range []struct {
 		what   string
 		client *tls.Config
@@ -84,29 +84,29 @@ func TestNode_WhoIsLetIn(t *testing.T) {
 		{"another node", n2.Client("10.0.0.1"), true},
 		{"a client", user, true},
 		{"a node without a certificate", nameless, false},
-		{"a node of another authority", intruder, false},
+		{"a node of another CA", intruder, false},
 		{"a node that wants another host", n2.Client("10.0.0.9"), false},
-		{"a node that trusts another authority", stranger.Client("10.0.0.1"), false},
+		{"a node that trusts another CA", stranger.Client("10.0.0.1"), false},
 	} {
-		if err := shake(t, n1.Server(), c.client); (err == nil) != c.ok {
-			t.Errorf("%s: %v", c.what, err)
+		if err := handshake(t, n1.Server(), c.client); (err == nil) != c.ok {
+			t.Errorf("%s: the handshake returned %v, want success: %v", c.what, err, c.ok)
 		}
 	}
 }
 
-// What other nodes would refuse later is refused at the start, in words that say what to do.
+// Open rejects a certificate that other nodes would reject later, and the error names the cause.
 func TestOpen_Refusals(t *testing.T) {
-	folder, other := t.TempDir(), t.TempDir()
-	good, foreign := create(t, folder, "10.0.0.1"), create(t, other, "10.0.0.1")
+	dir, other := t.TempDir(), t.TempDir()
+	good, foreign := create(t, dir, "10.0.0.1"), create(t, other, "10.0.0.1")
 	for _, c := range []struct {
 		what, want string
 		change     func(*Files)
 	}{
-		{"the key of another", "private key does not match public key", func(f *Files) { f.Key = foreign.Key }},
-		{"another authority", "was not signed by a valid CA in", func(f *Files) { f.CA = foreign.CA }},
+		{"the key of another certificate", "private key does not match public key", func(f *Files) { f.Key = foreign.Key }},
+		{"another CA", "was not signed by a valid CA in", func(f *Files) { f.CA = foreign.CA }},
 		{"a host that it does not name", "is for localhost, 10.0.0.1, 127.0.0.1; nodes need n1.example, the host of --address, as a subject alternative name", func(f *Files) { f.Host = "n1.example" }},
-		{"a file that is not there", "no such file", func(f *Files) { f.CA = filepath.Join(folder, "none.pem") }},
-		{"a key where the authority should be", "contains no PEM certificate", func(f *Files) { f.CA = f.Key }},
+		{"a file that is not there", "no such file", func(f *Files) { f.CA = filepath.Join(dir, "none.pem") }},
+		{"a key in place of the CA", "contains no PEM certificate", func(f *Files) { f.CA = f.Key }},
 	} {
 		f := good
 		c.change(&f)
@@ -122,15 +122,16 @@ func TestOpen_Refusals(t *testing.T) {
 		return text
 	}
 	if _, err := good.read(read(good.Cert), read(good.Key), read(good.CA), time.Now().Add(nodeLasts+time.Hour)); err == nil || !strings.Contains(err.Error(), "expired") {
-		t.Errorf("a certificate that has ended: %v", err)
+		t.Errorf("expired certificate: got %v, want an error that says so", err)
 	}
 }
 
-// New files are in force within 2 s. While the pair is half new, the old one stays.
+// New files take effect within 2 seconds. While the certificate and the key do not match, the old
+// pair stays in use.
 func TestNode_Renewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		folder := t.TempDir()
-		f := create(t, folder, "10.0.0.1")
+		dir := t.TempDir()
+		f := create(t, dir, "10.0.0.1")
 		old, err := os.ReadFile(f.Cert)
 		if err != nil {
 			t.Fatal(err)
@@ -141,7 +142,7 @@ func TestNode_Renewal(t *testing.T) {
 		}
 		defer n.Close()
 		before := n.set.Load()
-		create(t, folder, "10.0.0.1")
+		create(t, dir, "10.0.0.1")
 		renewed, err := os.ReadFile(f.Cert)
 		if err != nil {
 			t.Fatal(err)
@@ -156,23 +157,23 @@ func TestNode_Renewal(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 			if (n.set.Load() != before) != c.taken {
-				t.Errorf("%s: in force after 2 s: %v", c.what, !c.taken)
+				t.Errorf("%s: reloaded after 2s: %v, want %v", c.what, !c.taken, c.taken)
 			}
 		}
 	})
 }
 
-// A new certificate that is not good now is complained about once, not at each look.
+// An expired replacement certificate is logged once, not at every poll of the files.
 func TestNode_Renewal_Expired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		folder := t.TempDir()
-		f := create(t, folder, "10.0.0.1")
+		dir := t.TempDir()
+		f := create(t, dir, "10.0.0.1")
 		var log bytes.Buffer
 		n, err := Open(f, hclog.New(&hclog.LoggerOptions{Output: &log}))
 		if err != nil {
 			t.Fatal(err)
 		}
-		ca, err := authority(folder)
+		ca, err := authority(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -184,27 +185,27 @@ func TestNode_Renewal_Expired(t *testing.T) {
 		n.Close()
 		synctest.Wait()
 		if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "it is valid from 1999-12-31T23:00:00Z to 1999-12-31T23:59:00Z") {
-			t.Errorf("after ten looks the log says:\n%s", &log)
+			t.Errorf("after 10s, want one log line with the validity period, got:\n%s", &log)
 		}
 	})
 }
 
-// Certificates made by openssl are as good; one that names the host in its subject alone is
-// refused, as Go refuses it.
+// Certificates made by openssl work too. A certificate that names the host only in its subject is
+// rejected, because Go's TLS rejects it.
 func TestOpen_OpenSSL(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		if os.Getenv("CI") != "" {
-			t.Fatal("there is no openssl here")
+			t.Fatal("openssl is not installed")
 		}
-		t.Skip("NOT TESTED: certificates made by openssl, for there is no openssl here")
+		t.Skip("NOT TESTED: certificates made by openssl, because openssl is not installed")
 	}
 	if version, _ := exec.Command("openssl", "version").Output(); strings.HasPrefix(string(version), "LibreSSL") {
 		t.Skip("NOT TESTED: certificates made by openssl, because LibreSSL lacks -copy_extensions")
 	}
-	folder := t.TempDir()
+	dir := t.TempDir()
 	run := func(script string) {
 		command := exec.Command("sh", "-e", "-c", "EC='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'\n"+script)
-		command.Dir = folder
+		command.Dir = dir
 		if out, err := command.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
@@ -212,11 +213,11 @@ func TestOpen_OpenSSL(t *testing.T) {
 	run(`openssl req -x509 $EC -days 3650 -subj '/CN=leasehold nodes' -keyout ca-key.pem -out ca.pem
 openssl req -new $EC -subj /CN=n1 -addext 'subjectAltName=IP:10.0.0.1,IP:127.0.0.1,DNS:localhost' -keyout n1-key.pem -out n1.csr
 openssl x509 -req -in n1.csr -CA ca.pem -CAkey ca-key.pem -CAcreateserial -days 365 -copy_extensions copy -out n1.pem`)
-	at := func(name string) string { return filepath.Join(folder, name) }
+	at := func(name string) string { return filepath.Join(dir, name) }
 	f := Files{Cert: at("n1.pem"), Key: at("n1-key.pem"), CA: at("ca.pem"), Host: "10.0.0.1"}
 	n1 := open(t, f)
-	n2 := open(t, create(t, folder, "10.0.0.2")) // signed by the same authority
-	if err := shake(t, n1.Server(), n2.Client("10.0.0.1")); err != nil {
+	n2 := open(t, create(t, dir, "10.0.0.2")) // signed by the same CA
+	if err := handshake(t, n1.Server(), n2.Client("10.0.0.1")); err != nil {
 		t.Error(err)
 	}
 	run(`openssl req -new $EC -subj /CN=n1 -keyout n1-key.pem -out n1.csr
@@ -227,54 +228,54 @@ openssl x509 -req -in n1.csr -CA ca.pem -CAkey ca-key.pem -CAcreateserial -days 
 	}
 }
 
-// What is no host is refused before anything is written.
+// Create rejects an invalid host before it writes anything.
 func TestCreate_Refusals(t *testing.T) {
 	for _, host := range []string{"", "10.0.0.1:8001", "a/b", "*.example", "[::1]"} {
-		folder := filepath.Join(t.TempDir(), "certs")
-		if _, err := Create(folder, host); err == nil || !strings.Contains(err.Error(), "invalid host") {
-			t.Errorf("%q: %v", host, err)
+		dir := filepath.Join(t.TempDir(), "certs")
+		if _, err := Create(dir, host); err == nil || !strings.Contains(err.Error(), "invalid host") {
+			t.Errorf("Create(%q): got %v, want an invalid host error", host, err)
 		}
-		if _, err := os.Stat(folder); err == nil {
-			t.Errorf("%q: the folder was made", host)
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("Create(%q) created the directory despite the invalid host", host)
 		}
 	}
 }
 
-// No host gets files that are those of the authority or of another host.
-func TestCreate_FilesOfOthers(t *testing.T) {
-	folder := t.TempDir()
-	create(t, folder, "n1")
-	before, err := os.ReadDir(folder)
+// Create rejects a host whose file names would collide with the files of the CA or of another host.
+func TestCreate_RejectsCollidingFileNames(t *testing.T) {
+	dir := t.TempDir()
+	create(t, dir, "n1")
+	before, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, host := range []string{"ca", "CA", "ca-key", "n1-key", "N1-KEY"} {
-		if file, err := Create(folder, host); err == nil || !strings.Contains(err.Error(), "list another host of this node first") {
-			t.Errorf("%s: got %s, %v", host, file, err)
+		if file, err := Create(dir, host); err == nil || !strings.Contains(err.Error(), "list another host of this node first") {
+			t.Errorf("Create(%s): got %s, %v, want an error about the file name", host, file, err)
 		}
 	}
-	if after, err := os.ReadDir(folder); err != nil || len(after) != len(before) {
-		t.Errorf("the folder has %v, %v; want %v", after, err, before)
+	if after, err := os.ReadDir(dir); err != nil || len(after) != len(before) {
+		t.Errorf("the directory has %v, %v; want %v", after, err, before)
 	}
-	create(t, folder, "n2", "ca", "n1-key") // as further names they have no files
+	create(t, dir, "n2", "ca", "n1-key") // only the first host determines the file names
 }
 
-// Certificates that are made at the same time, as by a script for all nodes, are of one authority.
-func TestCreate_AtTheSameTime(t *testing.T) {
+// Concurrent calls of Create, as from a script for all nodes, share a single CA.
+func TestCreate_ConcurrentCallsShareOneCA(t *testing.T) {
 	for range 10 {
-		folder, hosts := t.TempDir(), []string{"n1", "n2", "n3"}
+		dir, hosts := t.TempDir(), []string{"n1", "n2", "n3"}
 		var made sync.WaitGroup
 		for _, host := range hosts {
 			made.Go(func() {
-				if _, err := Create(folder, host); err != nil {
+				if _, err := Create(dir, host); err != nil {
 					t.Error(err)
 				}
 			})
 		}
 		made.Wait()
 		for _, host := range hosts {
-			base := filepath.Join(folder, host)
-			open(t, Files{Cert: base + ".pem", Key: base + "-key.pem", CA: filepath.Join(folder, "ca.pem"), Host: host})
+			base := filepath.Join(dir, host)
+			open(t, Files{Cert: base + ".pem", Key: base + "-key.pem", CA: filepath.Join(dir, "ca.pem"), Host: host})
 		}
 	}
 }

@@ -66,7 +66,7 @@ func TestNode_ExpiresWithTheFirstCertificateOfItsChain(t *testing.T) {
 			n.Close()
 			synctest.Wait()
 			if err := n.Err(); err == nil || !strings.Contains(err.Error(), `the CA certificate "`+name+`" expired`) {
-				t.Errorf("%s: got %v after it expired", name, err)
+				t.Errorf("%s: got %v after it expired, want an error that names it", name, err)
 			}
 			if strings.Count(log.String(), "[ERROR]") != 1 || !strings.Contains(log.String(), name) {
 				t.Errorf("%s: want one error that names it, got:\n%s", name, &log)

@@ -18,7 +18,7 @@ import (
 	"leasehold/transport/memory"
 )
 
-// connect makes a connection that has said nothing yet.
+// connect opens a connection and sends nothing on it.
 func connect(t *testing.T, m *memory.Network, to string) net.Conn {
 	t.Helper()
 	c, err := m.Host("client").Dial(soon(t), to)
@@ -29,9 +29,9 @@ func connect(t *testing.T, m *memory.Network, to string) net.Conn {
 	return c
 }
 
-// A connection that does not say in time what it is, is closed, and one that
-// says nonsense is closed at once.
-func TestTransport_Undecided_IsClosed(t *testing.T) {
+// A connection that does not identify its protocol within 10 seconds is closed. A connection that
+// sends an invalid preamble is closed immediately.
+func TestTransport_UnidentifiedConnection_IsClosed(t *testing.T) {
 	hello, err := newFrame(kindRaft, someHello)
 	if err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestTransport_Undecided_IsClosed(t *testing.T) {
 	}
 }
 
-// A preamble that trickles in does not get more time with every byte.
+// The deadline covers the whole preamble. Sending it one byte at a time does not extend it.
 func TestTransport_TricklingPreamble_GetsNoMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _, _ := openPair(t)
@@ -85,8 +85,8 @@ func TestTransport_TricklingPreamble_GetsNoMoreTime(t *testing.T) {
 	})
 }
 
-// The HTTP server gets every byte the client sent, and its connection is not
-// under the limit for silent ones any more.
+// The HTTP server receives every byte that the client sent, and the timeout for unidentified
+// connections no longer applies.
 func TestTransport_HTTP_IsPassedOnUntouched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, _ := openPair(t)
@@ -100,14 +100,14 @@ func TestTransport_HTTP_IsPassedOnUntouched(t *testing.T) {
 		conntest.Send(t, c, "ET / HTTP/1.1\r\n\r\n\x00\xff")
 		c.Close()
 		if text, err := io.ReadAll(got); err != nil || string(text) != "GET / HTTP/1.1\r\n\r\n\x00\xff" {
-			t.Errorf("got %q, %v", text, err)
+			t.Errorf("the server read %q, %v, want the bytes that the client sent", text, err)
 		}
 		got.Close()
 	})
 }
 
-// A Raft connection carries bytes both ways, from the first after the preamble
-// on, and may rest for as long as Raft likes.
+// After the preamble, a Raft connection carries bytes unchanged in both directions, and may stay
+// idle indefinitely.
 func TestTransport_Raft_IsPassedOnUntouched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n1, n2 := openPair(t)
@@ -125,18 +125,18 @@ func TestTransport_Raft_IsPassedOnUntouched(t *testing.T) {
 		conntest.Send(t, far, "answer")
 		got := make([]byte, 5)
 		if _, err := io.ReadFull(far, got); err != nil || string(got) != "\x00LSH!" {
-			t.Errorf("far: got %q, %v", got, err)
+			t.Errorf("the acceptor read %q, %v, want the bytes that the dialer sent", got, err)
 		}
 		got = make([]byte, 6)
 		if _, err := io.ReadFull(near, got); err != nil || string(got) != "answer" {
-			t.Errorf("near: got %q, %v", got, err)
+			t.Errorf("the dialer read %q, %v, want the bytes that the acceptor sent", got, err)
 		}
 		near.Close()
 		far.Close()
 	})
 }
 
-// Connections that say nothing, or half of something, do not delay another.
+// Connections that send nothing, or only part of a preamble, do not delay other connections.
 func TestTransport_SlowConnections_DelayNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _, n2 := openPair(t)
@@ -154,9 +154,10 @@ func TestTransport_SlowConnections_DelayNobody(t *testing.T) {
 	})
 }
 
-// Of too many connections that say nothing the oldest is closed, so that an
-// honest client still gets in; but not while it may have spoken already.
-func TestTransport_TooManyUndecided_ClosesOldest(t *testing.T) {
+// When too many connections are unidentified, the oldest is closed to make room for a new client.
+// It is spared until it is minUnidentifiedAge old, because its first bytes may not have been read
+// yet.
+func TestTransport_TooManyUnidentified_ClosesOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _, n2 := openPair(t)
 		start := time.Now()
@@ -176,7 +177,7 @@ func TestTransport_TooManyUndecided_ClosesOldest(t *testing.T) {
 		ask()
 		silent[0].SetReadDeadline(time.Now())
 		if _, err := silent[0].Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatalf("the oldest, before its time: got %v, want it to be open still", err)
+			t.Fatalf("read from the oldest connection before minUnidentifiedAge: got %v, want a timeout on an open connection", err)
 		}
 		silent[0].SetReadDeadline(time.Time{})
 		time.Sleep(time.Nanosecond)
@@ -186,15 +187,15 @@ func TestTransport_TooManyUndecided_ClosesOldest(t *testing.T) {
 		for _, c := range silent[1:] {
 			c.SetReadDeadline(time.Now())
 			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Fatalf("a newer one: got %v, want it to be open still", err)
+				t.Fatalf("read from a newer connection: got %v, want a timeout on an open connection", err)
 			}
 		}
 	})
 }
 
-// A connection that has said what it is does not count, and is not closed
-// however many come after it.
-func TestTransport_Decided_StaysOpen(t *testing.T) {
+// An identified connection does not count toward maxUnidentified, and is not closed to make room
+// for newer connections.
+func TestTransport_IdentifiedConnection_StaysOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, n2 := openPair(t)
 		client := connect(t, m, "n1:1")
@@ -210,7 +211,7 @@ func TestTransport_Decided_StaysOpen(t *testing.T) {
 		}
 		synctest.Wait()
 		time.Sleep(minUnidentifiedAge)
-		connect(t, m, "n1:1") // the one too many
+		connect(t, m, "n1:1") // exceeds the limit
 		synctest.Wait()
 
 		conntest.Send(t, server, "H")
@@ -218,13 +219,13 @@ func TestTransport_Decided_StaysOpen(t *testing.T) {
 		if _, err := p.Ask(soon(t)); err != nil {
 			t.Errorf("Ask: %v", err)
 		}
-		conntest.WantEnd(t, silent[0], io.EOF) // the oldest of those that do count
+		conntest.WantEnd(t, silent[0], io.EOF) // the oldest unidentified connection
 		server.Close()
 	})
 }
 
-// A closed listener ends its Accept and its arrivals; the other one and probes
-// go on.
+// Closing the HTTP or Raft listener ends its Accept and rejects new connections of its protocol.
+// The other protocols keep working.
 func TestTransport_ClosedSubListener(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, n2 := openPair(t)
@@ -250,7 +251,7 @@ func TestTransport_ClosedSubListener(t *testing.T) {
 	})
 }
 
-// flakyNetwork fails to accept as often as told, then works.
+// flakyNetwork returns a listener whose Accept fails once with each of errs, and then works.
 type flakyNetwork struct {
 	Network
 	errs []error
@@ -275,8 +276,8 @@ func (l *flakyListener) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
-// When the process is out of file descriptors, the node says so and accepts
-// again when there are some, at most a second later.
+// When the process is out of file descriptors, the transport logs each failed Accept and retries
+// with a backoff of at most one second.
 func TestTransport_AcceptErrors_AreSurvived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := memory.New()
@@ -304,7 +305,8 @@ func TestTransport_AcceptErrors_AreSurvived(t *testing.T) {
 	})
 }
 
-// A listener that is gone for good does not leave its users waiting for ever.
+// When the underlying listener fails permanently, Accept on the HTTP and Raft listeners returns an
+// error instead of blocking.
 func TestTransport_ListenerGone_EndsAccept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, _ := openPair(t)
@@ -340,8 +342,7 @@ func TestTransport_Refusal_IsLoggedUnlessTheNodeHasDialedItself(t *testing.T) {
 	})
 }
 
-// A peer that is refused many times a second is warned of once a second, with a
-// count of the rest.
+// Repeated refusals are logged at most once per second, with a count of the suppressed warnings.
 func TestTransport_Warnings_AreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -354,7 +355,7 @@ func TestTransport_Warnings_AreBounded(t *testing.T) {
 			t.Errorf("got %d lines in 2.5 seconds, want 3:\n%s", got, log.String())
 		}
 		if !strings.Contains(log.String(), "more_not_shown=99") {
-			t.Errorf("the rest is not counted:\n%s", log.String())
+			t.Errorf("the log lacks the count of 99 suppressed warnings:\n%s", log.String())
 		}
 	})
 }

@@ -17,8 +17,8 @@ import (
 	"leasehold/transport/memory"
 )
 
-// Raft's dial waits for a node that comes up within its timeout, and otherwise
-// says in the end what was wrong.
+// Raft's Dial retries until the node starts listening. If the timeout passes first, it returns the
+// cause of the failure.
 func TestTransport_RaftDial_WaitsForNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := memory.New()
@@ -43,8 +43,8 @@ func TestTransport_RaftDial_WaitsForNode(t *testing.T) {
 	})
 }
 
-// A refused peer is told why and by whom, and the refusing node was shown who
-// asked for what.
+// A refused dialer learns the reason and the identity of the refusing node. That node's Admit
+// function receives the channel and the dialer's Hello.
 func TestTransport_Refusal_Arrives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
@@ -60,7 +60,7 @@ func TestTransport_Refusal_Arrives(t *testing.T) {
 		})
 		n2 := open(t, "n2", m.Host("n2:1"), "n2:1")
 
-		_, raftErr := n2.Raft().Dial("n1:1", dialPause/2) // too short for a second try
+		_, raftErr := n2.Raft().Dial("n1:1", dialPause/2) // too short for a second attempt
 		_, probeErr := n2.Probe(soon(t), "n1:1")
 		for _, err := range []error{raftErr, probeErr} {
 			var refused *RefusedError
@@ -68,17 +68,17 @@ func TestTransport_Refusal_Arrives(t *testing.T) {
 				t.Fatalf("got %v, want a *RefusedError", err)
 			}
 			if refused.Text != "another cluster" || refused.From.ID != "n1" || refused.Address != "n1:1" {
-				t.Errorf("got %+v", refused)
+				t.Errorf("got the refusal %+v, want the reason from n1 at n1:1", refused)
 			}
 		}
 		if got, want := fmt.Sprint(request), "[raft n2 probe n2]"; got != want {
-			t.Errorf("Admit was asked %s, want %s", got, want)
+			t.Errorf("Admit was called with %s, want %s", got, want)
 		}
 	})
 }
 
-// Refusals over real TCP arrive too: the receiver reads all that was sent before
-// it closes, or the peer's system would throw the answer away.
+// A refusal also arrives over real TCP. The receiver must read all that was sent before it closes
+// the connection, or the TCP reset could discard the response.
 func TestTransport_Refusal_Arrives_TCP(t *testing.T) {
 	refuse := func(c *Config) { c.Admit = func(string, Hello) error { return errors.New("another cluster") } }
 	n1 := open(t, "n1", TCP(), "127.0.0.1:0", refuse)
@@ -89,7 +89,8 @@ func TestTransport_Refusal_Arrives_TCP(t *testing.T) {
 	}
 }
 
-// A peer of another version is told, in words, whichever side it is on.
+// A mismatch of protocol versions produces an error that names the version, whichever side has the
+// other version.
 func TestTransport_OtherVersion(t *testing.T) {
 	other := frame{version: 9, kind: 77, body: []byte("not even JSON")}
 	t.Run("dials", func(t *testing.T) {
@@ -102,7 +103,7 @@ func TestTransport_OtherVersion(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, err := response.parseResponse("n1:1"); !strings.Contains(fmt.Sprint(err), "received version 9") {
-				t.Errorf("answer: got %v", err)
+				t.Errorf("the response is %v, want a refusal that names version 9", err)
 			}
 			conntest.WantEnd(t, c, io.EOF)
 		})
@@ -110,10 +111,10 @@ func TestTransport_OtherVersion(t *testing.T) {
 	t.Run("is dialled", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m, n1, _ := openPair(t)
-			answerWith(t, m, "other:1", string(other.bytes()))
+			respondWith(t, m, "other:1", string(other.bytes()))
 			_, err := n1.Probe(soon(t), "other:1")
 			if !strings.Contains(fmt.Sprint(err), "received version 9") {
-				t.Errorf("got %v", err)
+				t.Errorf("Probe returned %v, want an error that names version 9", err)
 			}
 		})
 	})
@@ -128,9 +129,9 @@ func listen(t *testing.T, m *memory.Network, at string) net.Listener {
 	return l
 }
 
-// answerWith listens at an address, answers one connection with some bytes and
-// keeps it open until the test is over.
-func answerWith(t *testing.T, m *memory.Network, at, response string) {
+// respondWith listens at an address, writes response to the first connection, and keeps that
+// connection open until the test ends.
+func respondWith(t *testing.T, m *memory.Network, at, response string) {
 	l := listen(t, m, at)
 	go func() {
 		if c, err := l.Accept(); err == nil {
@@ -141,24 +142,25 @@ func answerWith(t *testing.T, m *memory.Network, at, response string) {
 	}()
 }
 
-// Dialling what is no node ends in time and in an error that says what is wrong.
-func TestTransport_Dial_NoNode(t *testing.T) {
+// Dialing something that is not a leasehold node fails by the deadline, with an error that names
+// the cause.
+func TestTransport_Dial_FailsIfPeerIsNotANode(t *testing.T) {
 	tests := map[string]struct {
 		response string
 		want     string
 		after    time.Duration
 	}{
-		"another server": {"HTTP/1.1 400 Bad Request\r\n\r\n", "is not a leasehold node", 0},
-		"no answer":      {"", "context deadline exceeded", 3 * time.Second},
-		"half an answer": {magic + "\x01\x01\x00\x05", "context deadline exceeded", 3 * time.Second},
-		"no hello":       {magic + "\x01\x01\x00\x01{", "cannot decode the other node's hello", 0},
-		"odd kind":       {magic + "\x01\x05\x00\x01{", "is not a leasehold node", 0},
+		"another server":  {"HTTP/1.1 400 Bad Request\r\n\r\n", "is not a leasehold node", 0},
+		"no response":     {"", "context deadline exceeded", 3 * time.Second},
+		"half a response": {magic + "\x01\x01\x00\x05", "context deadline exceeded", 3 * time.Second},
+		"no hello":        {magic + "\x01\x01\x00\x01{", "cannot decode the other node's hello", 0},
+		"odd kind":        {magic + "\x01\x05\x00\x01{", "is not a leasehold node", 0},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, n1, _ := openPair(t)
-				answerWith(t, m, "other:1", test.response)
+				respondWith(t, m, "other:1", test.response)
 				start := time.Now()
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 				defer cancel()
@@ -170,7 +172,7 @@ func TestTransport_Dial_NoNode(t *testing.T) {
 			})
 		})
 	}
-	t.Run("hangs up", func(t *testing.T) {
+	t.Run("disconnects", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m, n1, _ := openPair(t)
 			l := listen(t, m, "other:1")
@@ -181,11 +183,11 @@ func TestTransport_Dial_NoNode(t *testing.T) {
 				}
 			}()
 			if _, err := n1.Probe(soon(t), "other:1"); !strings.Contains(fmt.Sprint(err), "closed the connection without a response") {
-				t.Errorf("got %v", err)
+				t.Errorf("Probe returned %v, want an error that reports the closed connection", err)
 			}
 		})
 	})
-	t.Run("nobody", func(t *testing.T) {
+	t.Run("no listener", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			_, n1, _ := openPair(t)
 			if _, err := n1.Probe(context.Background(), "nobody:1"); !errors.Is(err, syscall.ECONNREFUSED) {

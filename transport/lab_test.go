@@ -13,7 +13,7 @@ import (
 	"leasehold/transport/conntest"
 )
 
-// Without a lab nothing lies between a connection and the network.
+// Without fault injection, connections are not wrapped by package faulty.
 func TestTransport_WithoutLab_NothingIsWrapped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n1, n2 := openPair(t)
@@ -22,13 +22,13 @@ func TestTransport_WithoutLab_NothingIsWrapped(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c := near.(*idleTimeoutConn).conn; c.faulty != nil || n1.links != nil {
-			t.Errorf("the connection is a %T over a %T", c, c.Conn)
+			t.Errorf("the connection (a %T over a %T) has fault injection, want none", c, c.Conn)
 		}
 	})
 }
 
-// New connections, those for probes and of clients too, stall as long as a cut lasts,
-// be it of the one who dials or of the one who is dialled, in either direction.
+// New Raft, probe and client connections stall until a cut ends, whether the cut is on the dialing
+// or the accepting node, and in either direction.
 func TestTransport_Lab_CutStallsNewConnections(t *testing.T) {
 	for _, direction := range []faults.Direction{faults.Out, faults.In} {
 		for _, at := range []string{"n1", "n2"} {

@@ -35,7 +35,8 @@ func TestDial_NamedMember_IsRefusedByOtherNodes(t *testing.T) {
 	})
 }
 
-// An older release ignores whom a preamble names, and accepts the connection.
+// An older release ignores the member that a preamble names and accepts the connection, so the
+// dialer must check who responded.
 func TestDial_NamedMember_ChecksWhoResponds(t *testing.T) {
 	accepted, err := newFrame(kindOK, Hello{ID: "n2", Incarnation: "a"})
 	if err != nil {
@@ -44,7 +45,7 @@ func TestDial_NamedMember_ChecksWhoResponds(t *testing.T) {
 	for _, to := range append([]Member{{ID: "n2", Incarnation: "a"}}, otherMembers...) {
 		synctest.Test(t, func(t *testing.T) {
 			m, n1, _ := openPair(t)
-			answerWith(t, m, "old:1", string(accepted.bytes()))
+			respondWith(t, m, "old:1", string(accepted.bytes()))
 			_, err := n1.ProbeTarget(soon(t), Target{Member: to, Address: "old:1"})
 			if want := (to == Member{ID: "n2", Incarnation: "a"}); (err == nil) != want {
 				t.Errorf("probe of %+v: got %v, want success: %v", to, err, want)

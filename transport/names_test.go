@@ -67,11 +67,11 @@ func TestDialAny_SkipsEndpointsThatFailOrAreSilent(t *testing.T) {
 		defer cancel()
 		c, err := dialAny(ctx, network.Host("me:1"), []string{"silent:1", "down:1", "up:1"})
 		if err != nil || c.RemoteAddr().String() != "up:1" {
-			t.Fatalf("got %v, %v", c, err)
+			t.Fatalf("dialAny returned %v, %v, want a connection to up:1", c, err)
 		}
 		c.Close()
 		if _, err := dialAny(ctx, network.Host("me:1"), []string{"down:1", "silent:1"}); !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Errorf("without a listener, got %v", err)
+			t.Errorf("without a listener: got %v, want connection refused", err)
 		}
 	})
 }

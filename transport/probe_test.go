@@ -12,8 +12,8 @@ import (
 	"leasehold/transport/conntest"
 )
 
-// clocked makes a node's Hello say, as its term, how many milliseconds into the
-// test it was sampled.
+// clocked makes a node report, as the term in its Hello, how many milliseconds into the test that
+// Hello was sampled.
 func clocked(c *Config) {
 	id, start := c.Self().ID, time.Now()
 	c.Self = func() Hello { return Hello{ID: id, Term: uint64(time.Since(start).Milliseconds())} }
@@ -29,14 +29,14 @@ func probe(t *testing.T, from *Transport, to string) *Probe {
 	return p
 }
 
-// An answer was sampled after the question had reached the peer, neither when
-// it was sent nor when the connection was made.
-func TestProbe_Ask_IsSampledAfterTheQuestion(t *testing.T) {
+// The peer samples its Hello after the probe request has arrived, not when the request was sent or
+// when the connection was opened.
+func TestProbe_Ask_IsSampledAfterTheRequestArrives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, _ := openPair(t, clocked)
 		p := probe(t, n1, "n2:1")
 		if got := p.Hello(); got.ID != "n2" || got.Term != 0 {
-			t.Errorf("Hello: got %+v, want that of n2 at 0 ms", got)
+			t.Errorf("Hello: got %+v, want n2's Hello sampled at 0 ms", got)
 		}
 		m.Delay("n1:1", "n2:1", time.Second)
 		m.Delay("n2:1", "n1:1", 3*time.Second)
@@ -52,14 +52,14 @@ func TestProbe_Ask_IsSampledAfterTheQuestion(t *testing.T) {
 	})
 }
 
-// The late answer to a question that was given up is never taken for the answer
-// to a newer one: the probe is broken, and a new one works.
+// A late response to a request that timed out must never be mistaken for the response to a newer
+// request. The timeout therefore breaks the probe permanently, and a new probe works.
 func TestProbe_Ask_AfterTimeout_Fails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, _ := openPair(t, clocked)
 		p := probe(t, n1, "n2:1")
 
-		m.Cut("n2:1", "n1:1") // the question arrives, the answer does not
+		m.Cut("n2:1", "n1:1") // the request arrives, but the response does not
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := p.Ask(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -78,23 +78,23 @@ func TestProbe_Ask_AfterTimeout_Fails(t *testing.T) {
 	})
 }
 
-// A probe may rest for as long as its owner likes.
-func TestProbe_Ask_AfterLongRest(t *testing.T) {
+// A probe connection may stay idle indefinitely.
+func TestProbe_Ask_AfterLongIdleTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n1, _ := openPair(t, clocked)
 		p := probe(t, n1, "n2:1")
 		for i := range 3 {
 			got, err := p.Ask(t.Context())
 			if want := uint64(i) * 3_600_000; err != nil || got.Term != want {
-				t.Errorf("got one sampled at %d ms, %v, want %d", got.Term, err, want)
+				t.Errorf("got a Hello sampled at %d ms, %v, want %d ms", got.Term, err, want)
 			}
 			time.Sleep(time.Hour)
 		}
 	})
 }
 
-// A context that ended before the question breaks the probe too, whether or not
-// the answer was quicker than the end was noticed.
+// A context that is already canceled also breaks the probe, even if the response arrives before the
+// cancellation is noticed.
 func TestProbe_Ask_EndedContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n1, _ := openPair(t)
@@ -109,8 +109,7 @@ func TestProbe_Ask_EndedContext(t *testing.T) {
 	})
 }
 
-// Of two who ask at the same time the second is turned away, and the first gets
-// its answer.
+// If two calls of Ask overlap, the second fails and the first receives its response.
 func TestProbe_Ask_OneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, _ := openPair(t)
@@ -128,8 +127,8 @@ func TestProbe_Ask_OneAtATime(t *testing.T) {
 	})
 }
 
-// Close, of the probe or of its transport, ends an Ask that waits for a peer
-// that says nothing, and closing again does no harm.
+// Closing the probe or its transport ends an Ask that is waiting for a silent peer. A second Close
+// is harmless.
 func TestProbe_Close_EndsAsk(t *testing.T) {
 	closers := map[string]func(*Transport, *Probe) error{
 		"probe":     func(_ *Transport, p *Probe) error { return p.Close() },
@@ -157,8 +156,7 @@ func TestProbe_Close_EndsAsk(t *testing.T) {
 	}
 }
 
-// A probe over a cut link gives up after 10 seconds, also for a caller who set
-// no limit.
+// Opening a probe over a cut link fails after 10 seconds, even if the context has no deadline.
 func TestTransport_Probe_IsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, _ := openPair(t)
@@ -171,43 +169,43 @@ func TestTransport_Probe_IsBounded(t *testing.T) {
 	})
 }
 
-// A peer that asks and does not read is let go, and does not keep a goroutine
-// busy for ever.
-func TestTransport_ProbeAnswers_NotRead(t *testing.T) {
+// A node disconnects a peer that sends probe requests but does not read the responses, so that the
+// peer cannot block a goroutine forever.
+func TestTransport_Probe_DisconnectsPeerThatDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var answers atomic.Int64
+		var responses atomic.Int64
 		m, n1, _ := openPair(t, func(c *Config) {
 			self := c.Self
-			c.Self = func() Hello { answers.Add(1); return self() }
+			c.Self = func() Hello { responses.Add(1); return self() }
 		})
 		p := probe(t, n1, "n2:1")
 		start := time.Now()
 		m.Cut("n2:1", "n1:1")
-		questions := make([]byte, 32<<10)
-		for i := range questions {
-			questions[i] = probeRequest
+		requests := make([]byte, 32<<10)
+		for i := range requests {
+			requests[i] = probeRequest
 		}
-		if _, err := p.conn.Write(questions); err != nil {
+		if _, err := p.conn.Write(requests); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		n := answers.Load()
-		if n == 0 || n >= int64(len(questions)) {
-			t.Fatalf("%d answers to %d questions: the answers did not fill the window", n, len(questions))
+		n := responses.Load()
+		if n == 0 || n >= int64(len(requests)) {
+			t.Fatalf("got %d responses to %d requests, want the responses to block on a full window", n, len(requests))
 		}
-		if _, err := p.conn.Write(questions[:1]); err != nil {
-			t.Errorf("before the end came through: %v", err)
+		if _, err := p.conn.Write(requests[:1]); err != nil {
+			t.Errorf("write while the cut hides the disconnect: got %v, want no error", err)
 		}
 		m.HealAll()
-		if _, err := p.conn.Write(questions[:1]); err == nil {
+		if _, err := p.conn.Write(requests[:1]); err == nil {
 			t.Error("the peer keeps the connection open")
 		}
 		conntest.WantElapsed(t, start, 10*time.Second)
 	})
 }
 
-// What is not a question ends the connection.
+// A byte that is not a probe request ends the connection.
 func TestTransport_ProbeGarbage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n1, _ := openPair(t)

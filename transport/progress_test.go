@@ -16,7 +16,7 @@ import (
 	"leasehold/transport/memory"
 )
 
-// slowNetwork takes so many bytes a second from whoever dials.
+// slowNetwork limits writes on dialed connections to rate bytes per second.
 type slowNetwork struct {
 	Network
 	rate int
@@ -48,8 +48,8 @@ func (c *slowConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// A message of Raft that needs longer than its deadline on a slow link arrives, and so
-// does the answer. When nothing moves any more the deadline holds.
+// A Raft message that takes longer than its deadline on a slow link still arrives, and so does the
+// response. The deadline takes effect only when the transfer stops making progress.
 func TestTransport_Raft_SlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout, size = 5 * time.Second, 500_000
@@ -61,7 +61,7 @@ func TestTransport_Raft_SlowLink(t *testing.T) {
 			c, err := far.Raft().Accept()
 			if err == nil {
 				_, err = io.ReadFull(c, make([]byte, size))
-				time.Sleep(timeout - time.Second) // it saves them
+				time.Sleep(timeout - time.Second) // the time to store the entries
 				c.Write([]byte{1})
 			}
 			received <- err
@@ -76,20 +76,20 @@ func TestTransport_Raft_SlowLink(t *testing.T) {
 			t.Fatalf("%d of %d bytes were sent: %v", n, size, err)
 		}
 		if _, err := io.ReadFull(c, make([]byte, 1)); err != nil {
-			t.Errorf("no answer: %v", err)
+			t.Errorf("reading the response: %v", err)
 		}
 		if err := <-received; err != nil {
-			t.Errorf("not received: %v", err)
+			t.Errorf("the receiver could not read the message: %v", err)
 		}
 
-		c.SetDeadline(time.Now().Add(timeout)) // nobody reads any more
+		c.SetDeadline(time.Now().Add(timeout)) // the receiver no longer reads
 		if _, err := c.Write(make([]byte, size)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("got %v, want that the deadline has passed", err)
+			t.Errorf("stalled Write: got %v, want a timeout", err)
 		}
 		start := time.Now()
 		c.SetDeadline(start.Add(timeout))
 		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("got %v, want that the deadline has passed", err)
+			t.Errorf("stalled Read: got %v, want a timeout", err)
 		}
 		conntest.WantElapsed(t, start, timeout)
 	})
@@ -148,7 +148,7 @@ func TestTransport_Raft_SilenceDuringSnapshot(t *testing.T) {
 	}
 }
 
-// openWithReports opens the transport of a node that does or does not know progress reports.
+// openWithReports opens the transport of a node that supports progress reports if reports is true.
 func openWithReports(t *testing.T, m *memory.Network, id string, reports bool) *Transport {
 	return open(t, id, m.Host(id+":1"), id+":1", func(cfg *Config) {
 		cfg.Self = func() Hello { return Hello{ID: id, Progress: reports, InstallProgress: reports} }

@@ -73,7 +73,7 @@ func connectBothWays(t *testing.T, a, b *Transport) (working func() int) {
 	}
 }
 
-// Only n1 removes the CA, so it has to close both what it accepted and what it dialed.
+// Only n1 removes the CA, so it must close both its accepted and its dialed connections.
 func TestTransport_ClosesConnectionsOfARemovedCA(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir1, dir2, m := t.TempDir(), t.TempDir(), memory.New()

@@ -24,15 +24,15 @@ import (
 	"leasehold/transport/memory"
 )
 
-// certified gives a transport a certificate that the authority in a folder has signed.
-func certified(t *testing.T, folder, host string) func(*Config) {
+// certified returns an option that gives a transport a certificate signed by the CA in dir.
+func certified(t *testing.T, dir, host string) func(*Config) {
 	t.Helper()
-	name, err := certs.Create(folder, host)
+	name, err := certs.Create(dir, host)
 	if err != nil {
 		t.Fatal(err)
 	}
 	own, err := certs.Open(certs.Files{
-		Cert: name, Key: strings.TrimSuffix(name, ".pem") + "-key.pem", CA: filepath.Join(folder, "ca.pem"), Host: host,
+		Cert: name, Key: strings.TrimSuffix(name, ".pem") + "-key.pem", CA: filepath.Join(dir, "ca.pem"), Host: host,
 	}, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func certified(t *testing.T, folder, host string) func(*Config) {
 	return func(c *Config) { c.TLS = own }
 }
 
-// overTLS is a network for clients.
+// overTLS is a network that dials with TLS, as a client does.
 type overTLS struct {
 	Network
 	config *tls.Config
@@ -56,9 +56,9 @@ func (n overTLS) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return secure, secure.HandshakeContext(ctx)
 }
 
-func trusting(t *testing.T, folder, host string) *tls.Config {
+func trusting(t *testing.T, dir, host string) *tls.Config {
 	t.Helper()
-	ca, err := os.ReadFile(filepath.Join(folder, "ca.pem"))
+	ca, err := os.ReadFile(filepath.Join(dir, "ca.pem"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,29 +67,30 @@ func trusting(t *testing.T, folder, host string) *tls.Config {
 	return &tls.Config{RootCAs: roots, ServerName: host}
 }
 
-// With certificates one address still serves clients, Raft and probes.
+// With TLS, a single address still serves clients, Raft and probes.
 func TestTransport_TLS_OneAddress(t *testing.T) {
 	t.Run("TCP", func(t *testing.T) {
-		folder := t.TempDir()
-		n1 := open(t, "n1", TCP(), "127.0.0.1:0", certified(t, folder, "127.0.0.1"))
-		n2 := open(t, "n2", TCP(), "127.0.0.1:0", certified(t, folder, "127.0.0.1"))
-		checkOneAddress(t, overTLS{TCP(), trusting(t, folder, "127.0.0.1")}, n1, n2)
+		dir := t.TempDir()
+		n1 := open(t, "n1", TCP(), "127.0.0.1:0", certified(t, dir, "127.0.0.1"))
+		n2 := open(t, "n2", TCP(), "127.0.0.1:0", certified(t, dir, "127.0.0.1"))
+		checkOneAddress(t, overTLS{TCP(), trusting(t, dir, "127.0.0.1")}, n1, n2)
 	})
 	t.Run("memory", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			folder, m := t.TempDir(), memory.New()
-			n1 := open(t, "n1", m.Host("n1:1"), "n1:1", certified(t, folder, "n1"))
-			n2 := open(t, "n2", m.Host("n2:1"), "n2:1", certified(t, folder, "n2"))
-			checkOneAddress(t, overTLS{m.Host("client"), trusting(t, folder, "n2")}, n1, n2)
+			dir, m := t.TempDir(), memory.New()
+			n1 := open(t, "n1", m.Host("n1:1"), "n1:1", certified(t, dir, "n1"))
+			n2 := open(t, "n2", m.Host("n2:1"), "n2:1", certified(t, dir, "n2"))
+			checkOneAddress(t, overTLS{m.Host("client"), trusting(t, dir, "n2")}, n1, n2)
 		})
 	})
 }
 
-// Who has no certificate of the nodes' authority gets no Raft, and is told why.
-func TestTransport_TLS_Strangers(t *testing.T) {
+// A peer without a certificate from the cluster's CA cannot open a Raft connection. A node that
+// tries receives an error that names the cause.
+func TestTransport_TLS_RejectsPeersWithoutClusterCertificate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		folder, m := t.TempDir(), memory.New()
-		n1 := open(t, "n1", m.Host("n1:1"), "n1:1", certified(t, folder, "n1"))
+		dir, m := t.TempDir(), memory.New()
+		n1 := open(t, "n1", m.Host("n1:1"), "n1:1", certified(t, dir, "n1"))
 		serveHTTP(t, n1)
 		plain := open(t, "n2", m.Host("n2:1"), "n2:1")
 		serveHTTP(t, plain)
@@ -110,39 +111,39 @@ func TestTransport_TLS_Strangers(t *testing.T) {
 		}
 		_, err := plain.Probe(soon(t), "n1:1")
 		if refused, ok := errors.AsType[*RefusedError](err); !ok || refused.From.ID != "" || refused.From.ClusterID != "" {
-			t.Errorf("a node without TLS gets %#v", err)
+			t.Errorf("probe without TLS: got %#v, want a refusal that reveals neither the node ID nor the cluster ID", err)
 		}
 
-		// A preamble of somebody who trusts the nodes, and is none.
+		// A client that trusts the CA but has no node certificate sends a Raft preamble.
 		preamble, err := newFrame(kindRaft, Hello{ID: "n9", ClusterID: "c1"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, protocols := range [][]string{nil, {certs.Protocol}} {
-			config := trusting(t, folder, "n1")
+			config := trusting(t, dir, "n1")
 			config.NextProtos = protocols
 			c, err := overTLS{m.Host("client"), config}.Dial(soon(t), "n1:1")
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil { // an HTTP server waits for more
+			if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil { // the HTTP server would wait for more input
 				t.Fatal(err)
 			}
-			_, _ = c.Write(preamble.bytes()) // it may be refused before
+			_, _ = c.Write(preamble.bytes()) // the connection may already have been rejected
 			if response, err := readFrame(c); err == nil {
-				t.Errorf("as %q: a stranger was answered %s", protocols, response.body)
+				t.Errorf("with ALPN protocols %q: a peer without a certificate received the response %s", protocols, response.body)
 			}
 			c.Close()
 		}
 	})
 }
 
-// A client's connection still leads to the kernel, which tells of those who are gone and of
-// those who do not read.
+// A TLS client connection still exposes its socket, which the HTTP server needs to detect clients
+// that have disconnected or stopped reading.
 func TestTransport_TLS_Socket(t *testing.T) {
-	folder := t.TempDir()
-	n1 := open(t, "n1", TCP(), "127.0.0.1:0", certified(t, folder, "127.0.0.1"))
-	client, err := overTLS{TCP(), trusting(t, folder, "127.0.0.1")}.Dial(soon(t), n1.Addr().String())
+	dir := t.TempDir()
+	n1 := open(t, "n1", TCP(), "127.0.0.1:0", certified(t, dir, "127.0.0.1"))
+	client, err := overTLS{TCP(), trusting(t, dir, "127.0.0.1")}.Dial(soon(t), n1.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +159,7 @@ func TestTransport_TLS_Socket(t *testing.T) {
 		Encrypted() bool
 	})
 	if !ok || !socket.Encrypted() {
-		t.Fatalf("a %T says nothing of its socket, or that it is plain", c)
+		t.Fatalf("a %T does not expose its socket, or reports that it is not encrypted", c)
 	}
 	if _, err := socket.SyscallConn(); err != nil {
 		t.Error(err)

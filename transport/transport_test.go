@@ -21,8 +21,8 @@ import (
 	"leasehold/transport/memory"
 )
 
-// open starts a transport that admits everybody, and closes it after the test.
-// Its Hello carries the name as id.
+// open starts a transport that admits every peer, and closes it after the test. The ID in its Hello
+// is name.
 func open(t *testing.T, name string, network Network, address string, changes ...func(*Config)) *Transport {
 	t.Helper()
 	cfg := Config{
@@ -45,7 +45,8 @@ func open(t *testing.T, name string, network Network, address string, changes ..
 	return tr
 }
 
-// soon is a context that ends before the test runs out of time.
+// soon returns a context with a 20-second timeout, so that a blocked call fails the test instead of
+// hanging.
 func soon(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	t.Cleanup(cancel)
@@ -69,8 +70,8 @@ func TestTransport_OneAddress_TCP(t *testing.T) {
 	checkOneAddress(t, TCP(), n1, n2)
 }
 
-// The same over the network in memory, inside a bubble: nothing in transport,
-// net/http or raft.NetworkTransport is left waiting afterwards.
+// One address also serves all three protocols on the in-memory network. The synctest bubble
+// verifies that transport, net/http and raft.NetworkTransport leak no goroutine.
 func TestTransport_OneAddress_Memory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, n2 := openPair(t)
@@ -80,7 +81,7 @@ func TestTransport_OneAddress_Memory(t *testing.T) {
 
 func checkOneAddress(t *testing.T, client Network, n1, n2 *Transport) {
 	serveHTTP(t, n2)
-	for range 2 { // the second time, everything is connected already
+	for range 2 { // a second request must work too
 		checkHTTP(t, client, n2.Addr().String())
 	}
 	checkAppendEntries(t, n1, n2)
@@ -95,7 +96,7 @@ func checkOneAddress(t *testing.T, client Network, n1, n2 *Transport) {
 	}
 }
 
-// serveHTTP answers every request with its own body.
+// serveHTTP starts an HTTP server that echoes the body of every request.
 func serveHTTP(t *testing.T, n *Transport) {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -116,7 +117,7 @@ func checkHTTP(t *testing.T, network Network, address string) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }
 	client := &http.Client{Transport: &http.Transport{DialContext: dial}}
 	defer client.CloseIdleConnections()
-	sent := strings.Repeat("lease", 50_000) // more than a window
+	sent := strings.Repeat("lease", 50_000) // more than the in-memory network buffers
 	request, err := http.NewRequestWithContext(soon(t), "POST", "http://"+address+"/", strings.NewReader(sent))
 	if err != nil {
 		t.Fatal(err)
@@ -127,12 +128,12 @@ func checkHTTP(t *testing.T, network Network, address string) {
 	}
 	defer response.Body.Close()
 	if got, err := io.ReadAll(response.Body); err != nil || string(got) != sent {
-		t.Errorf("HTTP answer: got %d bytes, %v, want the %d that were sent", len(got), err, len(sent))
+		t.Errorf("HTTP response: got %d bytes, %v, want the %d that were sent", len(got), err, len(sent))
 	}
 }
 
-// checkAppendEntries sends an AppendEntries from one to the other, each with a
-// raft.NetworkTransport of its own.
+// checkAppendEntries sends an AppendEntries RPC between two transports, each wrapped in its own
+// raft.NetworkTransport.
 func checkAppendEntries(t *testing.T, from, to *Transport) {
 	t.Helper()
 	sender, receiver := newRaft(t, from), newRaft(t, to)
@@ -174,7 +175,8 @@ func newRaft(t *testing.T, n *Transport) *raft.NetworkTransport {
 	return r
 }
 
-// Raft is told the advertised address, HTTP the one that is bound.
+// The Raft listener reports the advertised address, and the HTTP listener reports the bound
+// address.
 func TestTransport_Addr(t *testing.T) {
 	advertised := func(c *Config) { c.Address, c.Bind = "n1.example:8001", "127.0.0.1:0" }
 	n := open(t, "n1", TCP(), "", advertised)
@@ -189,7 +191,8 @@ func TestTransport_Addr(t *testing.T) {
 	}
 }
 
-// net/http can end its half of a connection and leave the client the other.
+// An HTTP connection supports CloseWrite, which net/http uses to half-close it. The client can
+// still send afterwards.
 func TestTransport_HTTP_CloseWrite(t *testing.T) {
 	n := open(t, "n1", TCP(), "127.0.0.1:0")
 	client, err := TCP().Dial(soon(t), n.Addr().String())
@@ -207,12 +210,12 @@ func TestTransport_HTTP_CloseWrite(t *testing.T) {
 	conntest.Send(t, client, "ET")
 	conntest.WantEnd(t, client, io.EOF)
 	if got, err := io.ReadAll(server); err != nil || string(got) != "GET" {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("the server read %q, %v, want GET", got, err)
 	}
 	server.Close()
 }
 
-// A second node on the same address is told which address is taken.
+// If the address is already in use, the error of Open names it.
 func TestOpen_AddressInUse(t *testing.T) {
 	m := memory.New()
 	networks := map[string]struct {
@@ -233,8 +236,7 @@ func TestOpen_AddressInUse(t *testing.T) {
 	}
 }
 
-// Close ends what was accepted, what was dialled and what is still being
-// decided, for both sides, and leaves no goroutine behind.
+// Close ends accepted, dialed and unidentified connections at both ends, and leaks no goroutine.
 func TestTransport_Close_EndsEverything(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, n2 := openPair(t)
@@ -279,12 +281,12 @@ func TestTransport_Close_EndsEverything(t *testing.T) {
 			t.Errorf("Dial after Close: got %v, want net.ErrClosed", err)
 		}
 		if len(n1.conns) != 0 || n1.unidentified.Len() != 0 {
-			t.Errorf("after Close: %d connections and %d undecided are kept", len(n1.conns), n1.unidentified.Len())
+			t.Errorf("after Close the transport tracks %d connections and %d unidentified connections, want none", len(n1.conns), n1.unidentified.Len())
 		}
 	})
 }
 
-// Close does not wait for a dial that is held up by the network, it ends it.
+// Close cancels a dial that is blocked by the network, and does not wait for it.
 func TestTransport_Close_EndsDial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, n1, _ := openPair(t)
@@ -301,8 +303,7 @@ func TestTransport_Close_EndsDial(t *testing.T) {
 	})
 }
 
-// A connection that its user closes is forgotten, or a long life would fill the
-// memory.
+// The transport forgets closed connections. Otherwise a long-running node would leak memory.
 func TestTransport_ForgetsClosedConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n1, n2 := openPair(t)

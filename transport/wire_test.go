@@ -17,7 +17,7 @@ var someHello = Hello{
 	Formed:   true, Running: true, Term: 3, LastIndex: 17,
 }
 
-// A Hello comes out of a frame as it went in, however the bytes trickle in.
+// A Hello survives a round trip through a frame, even if the frame is read one byte at a time.
 func TestFrame_RoundTrip(t *testing.T) {
 	f, err := newFrame(kindRaft, someHello)
 	if err != nil {
@@ -35,8 +35,7 @@ func TestFrame_RoundTrip(t *testing.T) {
 	}
 }
 
-// A frame that ends early is told from one that never began and from other
-// protocols.
+// readFrame distinguishes between empty input, a truncated frame and another protocol.
 func TestReadFrame_Errors(t *testing.T) {
 	whole := string(frame{version, kindRaft, []byte("{}")}.bytes())
 	tests := map[string]struct {
@@ -61,8 +60,8 @@ func TestReadFrame_Errors(t *testing.T) {
 	}
 }
 
-// What does not fit is an error where it is made, not a broken frame where it
-// is read; a long reason is shortened instead, to valid UTF-8.
+// The sender rejects a Hello that is too long, instead of sending a corrupt frame. A long refusal
+// reason is truncated instead, and remains valid UTF-8.
 func TestFrame_TooLong(t *testing.T) {
 	if _, err := newFrame(kindRaft, Hello{ID: strings.Repeat("x", maxBody)}); err == nil {
 		t.Error("a hello of more than 64 KiB: no error")
@@ -76,12 +75,12 @@ func TestFrame_TooLong(t *testing.T) {
 		t.Fatalf("got %v, want a *RefusedError", err)
 	}
 	if len(refused.Text) > maxRefusal+len("…") || !utf8.ValidString(refused.Text) || strings.ContainsRune(refused.Text, utf8.RuneError) {
-		t.Errorf("got a text of %d bytes, valid: %v", len(refused.Text), utf8.ValidString(refused.Text))
+		t.Errorf("the refusal has %d bytes (valid UTF-8: %v), want at most %d bytes and an ellipsis", len(refused.Text), utf8.ValidString(refused.Text), maxRefusal)
 	}
 }
 
-// Whatever comes in, reading a frame does not panic, takes no byte that is not
-// the frame's, and a frame that was read is the one that was sent.
+// readFrame never panics, consumes no byte beyond the frame, and returns exactly the frame that was
+// sent.
 func FuzzPreamble(f *testing.F) {
 	hello, err := newFrame(kindProbe, someHello)
 	if err != nil {
@@ -105,14 +104,14 @@ func FuzzPreamble(f *testing.F) {
 		}
 		taken := in[:len(in)-r.Len()]
 		if !bytes.Equal(got.bytes(), taken) {
-			t.Errorf("took % x but read % x", taken, got.bytes())
+			t.Errorf("readFrame consumed % x, but returned the frame % x", taken, got.bytes())
 		}
 		got.channel()
 		if err := got.checkVersion(); (err == nil) != (got.version == version) {
 			t.Errorf("version %d: got error %v", got.version, err)
 		}
 		if hello, err := got.parseResponse("n1:1"); err == nil && got.kind != kindOK {
-			t.Errorf("kind %d was taken for an ok with %+v", got.kind, hello)
+			t.Errorf("a frame of kind %d was parsed as an OK response with %+v", got.kind, hello)
 		}
 	})
 }

@@ -24,7 +24,7 @@ import (
 	"leasehold/transport/memory"
 )
 
-// What the code has as retransmission and maxHeld.
+// These values mirror the unexported constants of package faulty.
 const (
 	retransmission = 200 * time.Millisecond
 	maxHeld        = 256 << 10
@@ -49,15 +49,15 @@ func open(t *testing.T, id string, network transport.Network, address string, b 
 	return n
 }
 
-// labPair is two nodes of a lab, and a Raft connection from n1 to n2.
+// labPair is two nodes with fault injection, and a Raft connection from n1 to n2.
 type labPair struct {
 	t                    *testing.T
 	n1, n2               *transport.Transport
 	injector1, injector2 *lab.Injector
-	near, far            net.Conn // its ends at n1 and n2
+	near, far            net.Conn // the ends of the connection at n1 and n2
 }
 
-// openLab makes a labPair over a network in memory, or over TCP without one.
+// openLab returns a labPair on the in-memory network m, or on TCP if m is nil.
 func openLab(t *testing.T, m *memory.Network) *labPair {
 	t.Helper()
 	p := &labPair{t: t, injector1: lab.New(nil, 1), injector2: lab.New(nil, 2)}
@@ -85,7 +85,7 @@ func (p *labPair) dial() (near, far net.Conn) {
 	return near, far
 }
 
-// begin puts a fault on an injector. One without a duration lasts a minute.
+// begin injects a fault. The default duration is one minute.
 func begin(t *testing.T, b *lab.Injector, f faults.Fault) *lab.Active {
 	t.Helper()
 	if f.DurationMillis == 0 {
@@ -98,8 +98,8 @@ func begin(t *testing.T, b *lab.Injector, f faults.Fault) *lab.Active {
 	return a
 }
 
-// A cut stalls what either node sends over a connection that is there. When it heals
-// by itself, all of it arrives, in order.
+// A cut stalls both directions of an existing connection. When the cut expires, all data arrives in
+// order.
 func TestConn_Cut_StallsAndHealsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openLab(t, memory.New())
@@ -119,12 +119,12 @@ func TestConn_Cut_StallsAndHealsByItself(t *testing.T) {
 			t.Errorf("%d messages are counted as held back, want 3", held)
 		}
 		if held := p.injector2.HeldBack(); held != 0 {
-			t.Errorf("%d are counted by the node without a fault", held)
+			t.Errorf("the node without a fault counts %d messages as held back, want 0", held)
 		}
 	})
 }
 
-// A cut in one direction leaves the other alone, whichever node has the fault.
+// A cut in one direction, outgoing or incoming, does not affect the other direction.
 func TestConn_Cut_OneDirection(t *testing.T) {
 	for direction, stalled := range map[faults.Direction]int{faults.Out: 0, faults.In: 1} {
 		synctest.Test(t, func(t *testing.T) {
@@ -143,8 +143,8 @@ func TestConn_Cut_OneDirection(t *testing.T) {
 	}
 }
 
-// A fault for other peers touches nothing here, and one for clients no node.
-func TestConn_OtherPeers(t *testing.T) {
+// A fault that names only other peers or clients does not affect the connection between n1 and n2.
+func TestConn_IgnoresFaultsForOtherPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openLab(t, memory.New())
 		start := time.Now()
@@ -156,7 +156,8 @@ func TestConn_OtherPeers(t *testing.T) {
 	})
 }
 
-// To heal ends the fault at once; of several cuts the last one counts.
+// Data flows only when the last of several overlapping cuts has ended. Healing a cut manually takes
+// effect immediately.
 func TestConn_Cut_HealedByHand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openLab(t, memory.New())
@@ -177,8 +178,8 @@ func TestConn_Cut_HealedByHand(t *testing.T) {
 	})
 }
 
-// Behind a cut a writer may go on until the buffer is full. Then it waits, as long as
-// its deadline allows, and has sent all when the buffer has been emptied.
+// During a cut, writes succeed until the buffer is full. A write then blocks until its deadline, or
+// completes when the buffer drains after the cut.
 func TestConn_Cut_WriterMeetsFullBuffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openLab(t, memory.New())
@@ -206,8 +207,8 @@ func TestConn_Cut_WriterMeetsFullBuffer(t *testing.T) {
 	})
 }
 
-// What was written before a Close arrives after the fault, and so does the end. The
-// connection is not usable meanwhile, and can be closed only once.
+// Data written before Close arrives when the cut ends, followed by EOF. In the meantime, Write and
+// a second Close fail with net.ErrClosed.
 func TestConn_Close_DuringCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openLab(t, memory.New())
@@ -218,25 +219,24 @@ func TestConn_Close_DuringCut(t *testing.T) {
 			t.Error(err)
 		}
 		if _, err := p.near.Write([]byte("x")); !errors.Is(err, net.ErrClosed) {
-			t.Errorf("Write after Close: %v", err)
+			t.Errorf("Write after Close: got %v, want net.ErrClosed", err)
 		}
 		if err := p.near.Close(); !errors.Is(err, net.ErrClosed) {
-			t.Errorf("a second Close: %v", err)
+			t.Errorf("second Close: got %v, want net.ErrClosed", err)
 		}
 		conntest.WantText(t, p.far, "last words")
 		conntest.WantElapsed(t, start, 2*time.Second)
 		conntest.WantEnd(t, p.far, io.EOF)
 		near, far := p.dial()
 		begin(t, p.injector1, faults.Fault{Kind: faults.Cut, DurationMillis: 2000})
-		near.Close() // with nothing to say before
+		near.Close() // with no data pending
 		conntest.WantSilence(t, far, time.Second)
 		conntest.WantEnd(t, far, io.EOF)
 		conntest.WantElapsed(t, start, 4*time.Second)
 	})
 }
 
-// Close frees at once who reads or writes at that moment, whichever direction has the
-// fault.
+// Close immediately unblocks a pending Read and Write, whichever direction is cut.
 func TestConn_Close_FreesReaderAndWriter(t *testing.T) {
 	for _, m := range []bool{true, false} {
 		for _, direction := range []faults.Direction{faults.Out, faults.In, faults.Both} {
@@ -247,7 +247,7 @@ func TestConn_Close_FreesReaderAndWriter(t *testing.T) {
 				writing := make(chan struct{})
 				go func() {
 					close(writing)
-					_, err := p.near.Write(make([]byte, 64<<20)) // more than the network takes, too
+					_, err := p.near.Write(make([]byte, 64<<20)) // more than the network's buffers hold
 					ended <- err
 				}()
 				<-writing
@@ -263,11 +263,11 @@ func TestConn_Close_FreesReaderAndWriter(t *testing.T) {
 							t.Errorf("cut %s: got %v, want %v", direction, err, net.ErrClosed)
 						}
 					case <-time.After(5 * time.Second):
-						t.Errorf("cut %s: somebody is stuck", direction)
+						t.Errorf("cut %s: Read or Write is still blocked 5s after Close", direction)
 					}
 				}
 				if took := time.Since(start); took > 5*time.Second {
-					t.Errorf("cut %s: it took %v", direction, took)
+					t.Errorf("cut %s: unblocking Read and Write took %v, want at most 5s", direction, took)
 				}
 			}
 			if m {
@@ -279,8 +279,7 @@ func TestConn_Close_FreesReaderAndWriter(t *testing.T) {
 	}
 }
 
-// A transport that closes under a fault leaves nothing behind, and does not wait for
-// its end.
+// Closing a transport during a cut leaks no goroutine, and does not wait for the cut to end.
 func TestConn_TransportCloses_DuringCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openLab(t, memory.New())
@@ -288,7 +287,7 @@ func TestConn_TransportCloses_DuringCut(t *testing.T) {
 		begin(t, p.injector1, faults.Fault{Kind: faults.Cut})
 		conntest.Send(t, p.near, "x")
 		conntest.Send(t, p.far, "y")
-		conntest.WantSilence(t, p.near, time.Second) // and so it reads by way of its queue
+		conntest.WantSilence(t, p.near, time.Second) // makes near read through its queue of held data
 		var dialled sync.WaitGroup
 		dialled.Go(func() {
 			if _, err := p.n1.Raft().Dial(raft.ServerAddress(p.n2.Addr().String()), time.Minute); err == nil {
@@ -309,8 +308,8 @@ func TestConn_TransportCloses_DuringCut(t *testing.T) {
 	})
 }
 
-// A jam keeps back what is written to the connections that there are, and delivers it
-// at once at its end. A connection that is made meanwhile overtakes.
+// A jam holds back data on existing connections, and delivers all of it when the jam ends. A
+// connection that is opened during the jam is not affected, so its data overtakes the older data.
 func TestConn_Jam_IsOvertaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openLab(t, memory.New())
@@ -325,15 +324,15 @@ func TestConn_Jam_IsOvertaken(t *testing.T) {
 		conntest.Send(t, near, "new")
 		conntest.WantText(t, far, "new")
 		conntest.WantElapsed(t, start, 1001*time.Millisecond)
-		p.near.Close() // as Raft does with one that has timed out
+		p.near.Close() // as Raft does after a timeout
 		conntest.WantText(t, p.far, "old")
 		conntest.WantEnd(t, p.far, io.EOF)
 		conntest.WantElapsed(t, start, 5001*time.Millisecond)
 	})
 }
 
-// A delay holds up each packet for so long, and not the next one for longer. Those of
-// both nodes, and several of one, add up.
+// A delay adds the same latency to each packet, and does not accumulate from one packet to the
+// next. Several delays add up, whether they are on one node or on both.
 func TestConn_Delay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openLab(t, memory.New())
@@ -354,7 +353,7 @@ func TestConn_Delay(t *testing.T) {
 		conntest.WantText(t, p.near, "back")
 		conntest.WantElapsed(t, start, 100*time.Millisecond)
 		start = time.Now()
-		p.dial() // there and back for the handshake, which n2 has no part in, then for the preamble and its answer
+		p.dial() // two round trips: the TCP handshake, which n2's delay does not affect, and the preamble
 		conntest.WantElapsed(t, start, 500*time.Millisecond+550*time.Millisecond)
 		conntest.Send(t, p.near, "x")
 		p.injector1.HealAll()
@@ -364,7 +363,7 @@ func TestConn_Delay(t *testing.T) {
 	})
 }
 
-// Jitter and loss make packets late by various times, and never change their order.
+// Jitter and loss delay packets by varying times, but never reorder them.
 func TestConn_JitterAndLoss_KeepOrder(t *testing.T) {
 	for _, f := range []faults.Fault{
 		{Kind: faults.Delay, DelayMillis: 10, JitterMillis: 400},
@@ -395,17 +394,17 @@ func TestConn_JitterAndLoss_KeepOrder(t *testing.T) {
 				}
 			}
 			if got.String() != sent.String() {
-				t.Errorf("%v: %d bytes came, not in order or not the %d that were sent", f, got.Len(), sent.Len())
+				t.Errorf("%v: received %d bytes that differ from the %d bytes sent", f, got.Len(), sent.Len())
 			}
 			if len(took) < 5 {
-				t.Errorf("%v: only %d different gaps; nothing was late", f, len(took))
+				t.Errorf("%v: only %d distinct gaps between reads, want at least 5; the fault had no effect", f, len(took))
 			}
 		})
 	}
 }
 
-// With all packets lost nothing arrives until the fault ends; with half of them, what
-// is lost comes some retransmissions later.
+// With 100% loss, nothing arrives until the fault ends. With 50% loss, a lost packet arrives after
+// one or more retransmission timeouts.
 func TestConn_Loss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openLab(t, memory.New())
@@ -430,8 +429,8 @@ func TestConn_Loss(t *testing.T) {
 	})
 }
 
-// Whatever the faults, on a network in memory and on TCP: what is read is what was
-// written, of both directions, whole and in order.
+// Under random faults, both in memory and over TCP, all data arrives intact and in order in both
+// directions.
 func TestConn_Random(t *testing.T) {
 	check := func(t *testing.T, p *labPair, unit time.Duration) {
 		random := rand.New(rand.NewPCG(7, 7))
@@ -441,7 +440,7 @@ func TestConn_Random(t *testing.T) {
 			data[i] = byte(random.Uint32())
 		}
 		var all sync.WaitGroup
-		turns := make(chan struct{}, 4) // to write, so that not all is sent before anything goes wrong
+		turns := make(chan struct{}, 4) // paces the writers, so that they do not finish before the faults begin
 		pour := func(c net.Conn, seed uint64) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			for rest := data; len(rest) > 0; {
@@ -484,7 +483,7 @@ func TestConn_Random(t *testing.T) {
 			select {
 			case <-done:
 				if begun < 20 {
-					t.Errorf("only %d faults had begun; this test shows nothing", begun)
+					t.Errorf("only %d faults were injected, want at least 20", begun)
 				}
 				return
 			case <-time.After(time.Duration(random.Int64N(int64(unit)))):
@@ -507,7 +506,8 @@ func TestConn_Random(t *testing.T) {
 	t.Run("tcp", func(t *testing.T) { check(t, openLab(t, nil), 2*time.Millisecond) })
 }
 
-// Over TCP a cut stalls both directions, deadlines hold, the rest arrives.
+// Over real TCP, a cut stalls both directions, deadlines still apply, and the held data arrives
+// after the cut is healed.
 func TestConn_Cut_TCP(t *testing.T) {
 	p := openLab(t, nil)
 	conntest.Send(t, p.near, "before")
@@ -520,7 +520,7 @@ func TestConn_Cut_TCP(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if _, err := p.n1.Probe(ctx, p.n2.Addr().String()); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a probe over a cut: %v", err)
+		t.Errorf("probe during the cut: got %v, want context.DeadlineExceeded", err)
 	}
 	p.injector1.Heal(cut.ID)
 	conntest.WantText(t, p.far, "out")
@@ -529,8 +529,8 @@ func TestConn_Cut_TCP(t *testing.T) {
 	conntest.WantEnd(t, p.far, io.EOF)
 }
 
-// A node asks the kernel whether a client is gone, but not while a fault would keep
-// the news from it.
+// A node inspects the raw socket to detect a disconnected client. During a cut the socket is
+// inaccessible, because the node could not have learned of a disconnect.
 func TestConn_SyscallConn_TCP(t *testing.T) {
 	p := openLab(t, nil)
 	raw, err := p.near.(syscall.Conn).SyscallConn()
@@ -548,6 +548,6 @@ func TestConn_SyscallConn_TCP(t *testing.T) {
 	during := asked()
 	p.injector1.Heal(cut.ID)
 	if after := asked(); !before || during || !after {
-		t.Errorf("the kernel was asked before, during and after the cut: %v %v %v, want it not during", before, during, after)
+		t.Errorf("the socket was accessible before, during and after the cut: %v %v %v, want true false true", before, during, after)
 	}
 }

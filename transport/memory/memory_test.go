@@ -17,8 +17,8 @@ import (
 	"leasehold/transport/conntest"
 )
 
-// link2 makes a connection from a to b.
-func link2(t *testing.T) (m *Network, a, b net.Conn) {
+// connectedPair returns a new network and both ends of a connection from host a to host b.
+func connectedPair(t *testing.T) (m *Network, a, b net.Conn) {
 	t.Helper()
 	m = New()
 	l := listen(t, m.Host("b"), "b")
@@ -33,7 +33,8 @@ func link2(t *testing.T) (m *Network, a, b net.Conn) {
 	return m, a, b
 }
 
-// soon is a context that ends before the test runs out of time.
+// soon returns a context with a 20-second timeout, so that a blocked call fails the test instead of
+// hanging.
 func soon(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	t.Cleanup(cancel)
@@ -50,11 +51,10 @@ func listen(t *testing.T, h *Host, address string) net.Listener {
 	return l
 }
 
-// What is written over a cut stalls and arrives after healing, all of it and in
-// order; so does the end of the connection.
+// Data written during a cut arrives complete and in order after healing, and so does EOF.
 func TestNetwork_Cut_StallsAndHealsWithoutLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, a, b := link2(t)
+		m, a, b := connectedPair(t)
 		conntest.Send(t, a, "be")
 		conntest.WantText(t, b, "be")
 		m.Cut("a", "b")
@@ -68,10 +68,10 @@ func TestNetwork_Cut_StallsAndHealsWithoutLoss(t *testing.T) {
 	})
 }
 
-// Who waits when a link heals is woken.
+// Healing a link wakes a blocked reader.
 func TestNetwork_Heal_WakesReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, a, b := link2(t)
+		m, a, b := connectedPair(t)
 		m.Cut("a", "b")
 		conntest.Send(t, a, "x")
 		start := time.Now()
@@ -84,7 +84,7 @@ func TestNetwork_Heal_WakesReader(t *testing.T) {
 // A cut stops one direction only.
 func TestNetwork_Cut_OneWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, a, b := link2(t)
+		m, a, b := connectedPair(t)
 		m.Cut("a", "b")
 		conntest.Send(t, a, "stalled")
 		conntest.Send(t, b, "flows")
@@ -93,10 +93,10 @@ func TestNetwork_Cut_OneWay(t *testing.T) {
 	})
 }
 
-// What had arrived before the cut can be read; what was under way can not.
+// Data that arrived before a cut can be read. Data that was still in flight cannot.
 func TestNetwork_Cut_KeepsWhatHadArrived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, a, b := link2(t)
+		m, a, b := connectedPair(t)
 		conntest.Send(t, a, "arrived")
 		m.Delay("a", "b", time.Second)
 		conntest.Send(t, a, "under way")
@@ -106,7 +106,7 @@ func TestNetwork_Cut_KeepsWhatHadArrived(t *testing.T) {
 	})
 }
 
-// A dial waits while either direction is cut, and goes on when both are healed.
+// A dial blocks while either direction is cut, and completes when the cut is healed.
 func TestNetwork_Cut_HoldsDials(t *testing.T) {
 	for _, cut := range [][2]string{{"a", "b"}, {"b", "a"}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -133,7 +133,7 @@ func TestNetwork_Cut_HoldsDials(t *testing.T) {
 	}
 }
 
-// Where nobody listens, or does any more, a dial is refused at once.
+// A dial is refused immediately if the address has no listener, or if its listener was closed.
 func TestNetwork_Dial_Refused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := New()
@@ -155,11 +155,11 @@ func TestNetwork_Listen_OtherAddress(t *testing.T) {
 	}
 }
 
-// A delay is the latency of one direction; to connect takes both. Nothing
-// overtakes when it is shortened.
+// A delay is the latency of one direction, and connecting takes a round trip. Shortening the delay
+// does not reorder data.
 func TestNetwork_Delay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, a, b := link2(t)
+		m, a, b := connectedPair(t)
 		m.Delay("a", "b", 3*time.Second)
 		m.Delay("b", "a", time.Second)
 		start := time.Now()
@@ -182,11 +182,11 @@ func TestNetwork_Delay(t *testing.T) {
 	})
 }
 
-// Close delivers what was written before, then the end; the other side can no
-// longer write, and the own side neither read nor write.
+// After Close, the peer reads the remaining data and then EOF, and can no longer write. The closed
+// end can neither read nor write.
 func TestNetwork_Close(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, a, b := link2(t)
+		_, a, b := connectedPair(t)
 		conntest.Send(t, a, "last words")
 		a.Close()
 		conntest.WantEnd(t, a, net.ErrClosed)
@@ -204,11 +204,10 @@ func TestNetwork_Close(t *testing.T) {
 	})
 }
 
-// A writer waits when the window is full and goes on when the peer reads; a
-// deadline ends its wait.
+// Write blocks when the window is full, until the peer reads or the deadline passes.
 func TestNetwork_Write_WaitsForReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, a, b := link2(t)
+		_, a, b := connectedPair(t)
 		start := time.Now()
 		a.SetWriteDeadline(start.Add(time.Second))
 		n, err := a.Write(make([]byte, window+1))
@@ -227,11 +226,11 @@ func TestNetwork_Write_WaitsForReader(t *testing.T) {
 	})
 }
 
-// A writer that waits for room learns that either side was closed.
+// Closing either end unblocks a Write that is waiting for the window.
 func TestNetwork_Write_EndedByClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, want := range []error{net.ErrClosed, syscall.EPIPE} {
-			_, a, b := link2(t)
+			_, a, b := connectedPair(t)
 			ended := make(chan error)
 			go func() { _, err := a.Write(make([]byte, window+1)); ended <- err }()
 			synctest.Wait()
@@ -247,11 +246,11 @@ func TestNetwork_Write_EndedByClose(t *testing.T) {
 	})
 }
 
-// A deadline set while somebody reads ends that read, and a later one lets the
-// connection be used again.
+// Setting a deadline affects a Read that is already blocked. Clearing the deadline makes the
+// connection usable again.
 func TestNetwork_SetDeadline_WhileReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, a, b := link2(t)
+		_, a, b := connectedPair(t)
 		start := time.Now()
 		time.AfterFunc(time.Second, func() { b.SetDeadline(time.Now().Add(time.Second)) })
 		if _, err := b.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -267,8 +266,8 @@ func TestNetwork_SetDeadline_WhileReading(t *testing.T) {
 	})
 }
 
-// After a crash nothing of the process is left on the network, its peers see the
-// end, and a new process can take its place while the old one stays cut off.
+// A crash closes the host's listeners and connections, and its peers read EOF. A new process can
+// then use the address, while the crashed Host stays disconnected.
 func TestNetwork_Crash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := New()
@@ -291,7 +290,7 @@ func TestNetwork_Crash(t *testing.T) {
 			t.Errorf("Accept: got %v, want net.ErrClosed", err)
 		}
 		if _, err := m.Host("a").Dial(soon(t), "b"); !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Errorf("Dial to the crashed: got %v, want connection refused", err)
+			t.Errorf("Dial to the crashed host: got %v, want connection refused", err)
 		}
 
 		listen(t, m.Host("b"), "b")
@@ -311,7 +310,7 @@ func TestNetwork_Crash(t *testing.T) {
 	})
 }
 
-// The old listener of a crashed process cannot take the new one down.
+// Closing the listener of a crashed process does not affect the listener of its successor.
 func TestNetwork_Crash_OldListener(t *testing.T) {
 	m := New()
 	old := listen(t, m.Host("b"), "b")
@@ -325,7 +324,7 @@ func TestNetwork_Crash_OldListener(t *testing.T) {
 	c.Close()
 }
 
-// reach says which of the hosts can connect to which, as "ab ba …".
+// reach lists the pairs of hosts that can connect, as "ab ba …".
 func reach(t *testing.T, m *Network, hosts ...string) string {
 	t.Helper()
 	var pairs []string
@@ -343,8 +342,8 @@ func reach(t *testing.T, m *Network, hosts ...string) string {
 	return strings.Join(pairs, " ")
 }
 
-// A partition separates sides, an isolation one host from all, also from those
-// that come later; both heal.
+// Partition separates groups of hosts. Isolate separates one host from all others, including hosts
+// that are added later. HealAll undoes both.
 func TestNetwork_PartitionAndIsolate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := New()
@@ -372,12 +371,12 @@ func TestNetwork_PartitionAndIsolate(t *testing.T) {
 	})
 }
 
-// Nothing is kept of connections that are closed on both sides.
+// The network forgets a connection when both of its ends are closed.
 func TestNetwork_ForgetsClosedConnections(t *testing.T) {
-	m, a, b := link2(t)
+	m, a, b := connectedPair(t)
 	a.Close()
 	b.Close()
 	if len(m.connected) != 0 {
-		t.Errorf("%d ends are kept", len(m.connected))
+		t.Errorf("the network still tracks %d connection ends, want 0", len(m.connected))
 	}
 }
