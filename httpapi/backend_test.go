@@ -22,14 +22,14 @@ import (
 	"leasehold/metrics"
 )
 
-// fakeBackend answers every call in the same way and remembers that it came.
+// fakeBackend records every call and returns canned results.
 type fakeBackend struct {
 	mu    sync.Mutex // guards calls
 	calls []any      // the commands and queries, in order
 
-	err     error // of every call that can fail
+	err     error // returned by every call that can fail
 	outcome cluster.Outcome
-	answers []cluster.Answer // of RenewMany and Batch; nil: each is outcome
+	answers []cluster.Answer // results of RenewMany and Batch; if nil, each result is outcome
 	view    cluster.LeaseView
 	page    cluster.LeasePage
 	views   []cluster.RequestView
@@ -37,13 +37,13 @@ type fakeBackend struct {
 	read    cluster.Read
 	log     cluster.LogPage
 	members cluster.Members
-	before  func(ctx context.Context) // runs within a write
+	before  func(ctx context.Context) // called during each write, before it returns
 }
 
 var _ Backend = (*fakeBackend)(nil)
 
-// The state that the fake backend speaks of: h holds jobs/a by token 12, which
-// was granted in term 3 and renewed at index 15; the node has applied 40.
+// The state that the fake backend reports: h holds jobs/a with token 12, which was granted in term
+// 3 and renewed at index 15. The node has applied index 40.
 var (
 	fakeGrant = &lease.Grant{
 		Token: 12, Term: 3, Renewal: 15, Renewals: 1, Holder: "h", RequestID: "r1", Value: "v",
@@ -182,8 +182,8 @@ func (b *fakeBackend) Members() cluster.Members { return b.members }
 func (b *fakeBackend) Ready() error             { return b.err }
 func (b *fakeBackend) Gauges() cluster.Gauges   { return cluster.Gauges{} }
 
-// newServer makes a server with the default bounds whose log goes to the test and
-// whose answers are held against the description of the API.
+// newServer returns a server with the default limits that logs to the test. Except in benchmarks,
+// its responses are checked against openapi.yaml.
 func newServer(t testing.TB, b Backend, options ...func(*Config)) *Server {
 	t.Helper()
 	cfg := DefaultConfig()
@@ -197,7 +197,7 @@ func newServer(t testing.TB, b Backend, options ...func(*Config)) *Server {
 		t.Fatal(err)
 	}
 	if _, bench := t.(*testing.B); !bench {
-		s.http.Handler = witness{t, s}
+		s.http.Handler = specChecker{t, s}
 	}
 	return s
 }
@@ -209,14 +209,14 @@ func (l testLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// do sends one request straight to the handler. The target goes through the
-// parser of net/http, for a hostile one may be no URL that a client would make.
+// do sends one request directly to the handler. It builds the request with the server-side parser
+// of net/http, because a malformed target may not be a URL that a client can send.
 func do(t testing.TB, s *Server, method, target, body string) *httptest.ResponseRecorder {
 	t.Helper()
 	head := method + " " + target + " HTTP/1.1\r\nHost: h1:1\r\nContent-Length: " + strconv.Itoa(len(body)) + "\r\n\r\n"
 	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(head + body)))
 	if err != nil {
-		t.Fatalf("net/http refuses %q itself: %v", target, err)
+		t.Fatalf("net/http cannot parse the target %q: %v", target, err)
 	}
 	return recorded(s, r)
 }
@@ -227,34 +227,34 @@ func recorded(s *Server, r *http.Request) *httptest.ResponseRecorder {
 	return w
 }
 
-// problemIn decodes a problem, with the checks that apply to every one.
+// problemIn decodes a problem response, and checks what must hold for every problem.
 func problemIn(t testing.TB, w *httptest.ResponseRecorder) wire.Problem {
 	t.Helper()
 	var p wire.Problem
 	d := json.NewDecoder(w.Body)
 	d.DisallowUnknownFields()
 	if err := d.Decode(&p); err != nil {
-		t.Fatalf("the body is no problem: %v", err)
+		t.Fatalf("the body is not a problem: %v", err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		t.Error("something follows the problem")
+		t.Error("the body has extra data after the problem")
 	}
 	if got := w.Header().Get("Content-Type"); got != "application/problem+json" {
-		t.Errorf("Content-Type is %q", got)
+		t.Errorf("Content-Type is %q, want application/problem+json", got)
 	}
 	if p.Status != w.Code || p.Title != http.StatusText(w.Code) || p.Type != "about:blank" || p.Detail == "" {
-		t.Errorf("status is %d, problem is %+v", w.Code, p)
+		t.Errorf("status %d with the problem %+v, want a matching status and title, the type about:blank and a detail", w.Code, p)
 	}
-	checkPlace(t, w.Header())
+	checkNodeHeaders(t, w.Header())
 	return p
 }
 
-// checkPlace ensures that an answer names the node and a place in the log.
-func checkPlace(t testing.TB, h http.Header) {
+// checkNodeHeaders checks that the response headers name the node, its term and its log index.
+func checkNodeHeaders(t testing.TB, h http.Header) {
 	t.Helper()
 	for _, name := range []string{"X-Leasehold-Node", "X-Leasehold-Term", "X-Leasehold-Index"} {
 		if h.Get(name) == "" {
-			t.Errorf("%s is missing", name)
+			t.Errorf("the response lacks the header %s", name)
 		}
 	}
 }

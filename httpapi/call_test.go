@@ -15,25 +15,25 @@ import (
 	"leasehold/lease"
 )
 
-// A byte-order mark, which some editors and shells put before a text, is no part of it.
+// The server ignores a byte-order mark, which some editors and shells put before a body.
 func TestServer_ByteOrderMark(t *testing.T) {
 	b := newFake()
 	if w := do(t, newServer(t, b), "POST", "/v1/acquire", "\ufeff"+acquireBody); w.Code != 200 || b.calls[0].(lease.Acquire).Name == "" {
-		t.Errorf("got %d %s, the backend was asked for %+v", w.Code, w.Body, b.calls)
+		t.Errorf("got %d %s and the backend calls %+v, want 200 and an acquire", w.Code, w.Body, b.calls)
 	}
 }
 
-// What a client reads out of an answer is as it was written: a URL with & works.
+// Responses do not escape HTML characters, so a URL with & in a value can be copied as it is.
 func TestServer_WritesPlainText(t *testing.T) {
 	b := newFake()
 	b.view.Lease = &lease.Lease{Name: "jobs/a", Grant: &lease.Grant{Token: 1, Holder: "h", Value: "http://h/?a=<1>&b=2"}}
 	if w := do(t, newServer(t, b), "GET", "/v1/leases/jobs/a", ""); !strings.Contains(w.Body.String(), `"value":"http://h/?a=<1>&b=2"`) {
-		t.Errorf("got %s", w.Body)
+		t.Errorf("got %s, want the value without escapes", w.Body)
 	}
 }
 
-// A body that is declared to be too large is refused before any of it is sent, to those who
-// wait to be asked for it as to those who do not.
+// A request whose Content-Length is too large is rejected before its body is sent, with or without
+// "Expect: 100-continue".
 func TestServer_DeclaredTooLarge(t *testing.T) {
 	b := newFake()
 	inBubble(t, b, func(t *testing.T, _ *Server, l *pipeListener) {
@@ -42,34 +42,34 @@ func TestServer_DeclaredTooLarge(t *testing.T) {
 			send(conn, fmt.Sprintf("POST /v1/acquire HTTP/1.1\r\nHost: h1\r\n%sContent-Length: %d\r\n\r\n", expect, maxBody+1))
 			resp, body := receive(t, conn)
 			if resp.StatusCode != 413 || time.Since(began) != 0 || !resp.Close {
-				t.Errorf("%q: got %d %s after %v", expect, resp.StatusCode, body, time.Since(began))
+				t.Errorf("%q: got %d %s after %v, want an immediate 413 that closes the connection", expect, resp.StatusCode, body, time.Since(began))
 			}
 			conn.Close()
 		}
 		if len(b.calls) != 0 {
-			t.Errorf("the backend was asked %d times", len(b.calls))
+			t.Errorf("the backend was called %d times, want 0", len(b.calls))
 		}
 		synctest.Wait()
 	})
 }
 
-// Requests that are for no path are told so.
+// A request whose target is not a path is rejected with an explanation.
 func TestServer_NoPath(t *testing.T) {
 	s := newServer(t, newFake())
 	for request, says := range map[string]string{"OPTIONS *": "whole server", "CONNECT h1:1": "not a proxy"} {
 		method, target, _ := strings.Cut(request, " ")
 		w := do(t, s, method, target, "")
 		if p := problemIn(t, w); w.Code != 400 || p.Field != "path" || !strings.Contains(p.Detail, says) {
-			t.Errorf("%s: got %d %+v", request, w.Code, p)
+			t.Errorf("%s: got %d %+v, want 400 about the path with %q", request, w.Code, p, says)
 		}
 	}
 }
 
-// A request that arrives after its client has hung up, as when the node was paused, brings
-// nobody anything, and is not begun.
+// The server does not execute a write whose client has already disconnected, as happens when the
+// node was paused. No client would receive the result.
 func TestServer_ClientGaveUpBefore(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("elsewhere bytes that were not read hide the end of a connection")
+		t.Skip("on other systems, unread bytes hide the end of a connection")
 	}
 	overTCP(t, checkClientGaveUpBefore)
 }
@@ -87,7 +87,7 @@ func checkClientGaveUpBefore(t *testing.T, l net.Listener, dial func() net.Conn)
 	} {
 		conn := dial()
 		fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: h1\r\nContent-Length: %d\r\n\r\n%s", call, len(body), body)
-		hangUp(t, conn)
+		closeWrite(t, conn)
 		conns = append(conns, conn)
 	}
 	go s.Serve(l)
@@ -95,20 +95,20 @@ func checkClientGaveUpBefore(t *testing.T, l net.Listener, dial func() net.Conn)
 	for _, conn := range conns {
 		_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
 		if answer, err := io.ReadAll(conn); err != nil || len(answer) > 0 {
-			t.Errorf("got %q, %v", answer, err)
+			t.Errorf("got %q, %v, want the connection closed without a response", answer, err)
 		}
 		conn.Close()
 	}
 	if len(b.calls) != 0 {
-		t.Errorf("the backend was asked: %+v", b.calls)
+		t.Errorf("the backend received %+v, want no calls", b.calls)
 	}
 }
 
-// A release is carried out although its client has gone, alone as in a batch: nobody else
-// would give the lease back before its TTL is over.
+// A release is executed even if its client has disconnected, alone or in a batch. Otherwise the
+// lease would stay held until its TTL expires.
 func TestServer_ReleaseOfClientThatLeft(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("elsewhere bytes that were not read hide the end of a connection")
+		t.Skip("on other systems, unread bytes hide the end of a connection")
 	}
 	overTCP(t, checkReleaseOfClientThatLeft)
 }
@@ -123,7 +123,7 @@ func checkReleaseOfClientThatLeft(t *testing.T, l net.Listener, dial func() net.
 	} {
 		conn := dial()
 		fmt.Fprintf(conn, "POST /v1/%s HTTP/1.1\r\nHost: h1\r\nContent-Length: %d\r\n\r\n%s", path, len(body), body)
-		hangUp(t, conn)
+		closeWrite(t, conn)
 		conns = append(conns, conn)
 	}
 	go s.Serve(l)
@@ -140,6 +140,6 @@ func checkReleaseOfClientThatLeft(t *testing.T, l net.Listener, dial func() net.
 		return slices.ContainsFunc(b.calls, func(c any) bool { return reflect.DeepEqual(c, want) })
 	}
 	if len(b.calls) != 2 || !asked(want) || !asked([]lease.Command{want}) {
-		t.Errorf("the backend was asked: %+v", b.calls)
+		t.Errorf("the backend received %+v, want only the two releases", b.calls)
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// withTwoConnections serves at most two connections, in virtual time.
+// withTwoConnections runs a test in a synctest bubble, against a server that allows at most two
+// connections.
 func withTwoConnections(t *testing.T, b *fakeBackend, test func(t *testing.T, l *pipeListener)) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
@@ -31,11 +32,12 @@ func getLivez(t *testing.T, conn net.Conn) {
 	t.Helper()
 	send(conn, "GET /livez HTTP/1.1\r\nHost: h1\r\n\r\n")
 	if resp, _ := receive(t, conn); resp.StatusCode != 200 {
-		t.Errorf("got %d", resp.StatusCode)
+		t.Errorf("GET /livez: got %d, want 200", resp.StatusCode)
 	}
 }
 
-// Of too many connections the longest idle is closed, and the new one is served.
+// At the connection limit, the server closes the connection that has been idle longest, and serves
+// the new one.
 func TestServer_TooManyConnections_ClosesTheLongestIdle(t *testing.T) {
 	withTwoConnections(t, newFake(), func(t *testing.T, l *pipeListener) {
 		first, second := l.dial(), l.dial()
@@ -43,7 +45,7 @@ func TestServer_TooManyConnections_ClosesTheLongestIdle(t *testing.T) {
 		synctest.Wait()
 		getLivez(t, second)
 		synctest.Wait()
-		getLivez(t, first) // now the second is idle for longer
+		getLivez(t, first) // now the second has been idle longest
 		synctest.Wait()
 		third := l.dial()
 		getLivez(t, third)
@@ -53,8 +55,8 @@ func TestServer_TooManyConnections_ClosesTheLongestIdle(t *testing.T) {
 	})
 }
 
-// Nobody who waits for an answer is cut off for a newcomer.
-func TestServer_TooManyConnections_SparesWhoWaits(t *testing.T) {
+// A connection that is waiting for a response is never closed to make room for a new one.
+func TestServer_TooManyConnections_SparesPendingRequests(t *testing.T) {
 	b := newFake()
 	b.before = func(ctx context.Context) {
 		select {
@@ -71,7 +73,7 @@ func TestServer_TooManyConnections_SparesWhoWaits(t *testing.T) {
 		closedAfter(t, l.dial(), 0)
 		for _, conn := range waiting {
 			if resp, _ := receive(t, conn); resp.StatusCode != 200 {
-				t.Errorf("got %d", resp.StatusCode)
+				t.Errorf("waiting acquire: got %d, want 200", resp.StatusCode)
 			}
 		}
 	})

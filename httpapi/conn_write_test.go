@@ -69,7 +69,7 @@ func TestWrite_UnreadResponseEndsTheConnection(t *testing.T) {
 				send(gone, request)
 				time.Sleep(writeTimeout - time.Second)
 				if _, err := patient.Read(make([]byte, 1)); err != nil {
-					t.Errorf("before the deadline: %v", err)
+					t.Errorf("read before the write deadline: got %v, want data", err)
 				}
 				time.Sleep(2 * time.Second)
 				closedAfter(t, gone, 0)
@@ -83,10 +83,10 @@ func TestWrite_SlowSteadyReaderGetsEverything(t *testing.T) {
 		conn, began := l.dial(), time.Now()
 		send(conn, getLargePage)
 		if err := readResponse(slowReader{conn, func() { time.Sleep(time.Second) }}); err != nil {
-			t.Errorf("after %v: %v", time.Since(began), err)
+			t.Errorf("the slow read failed after %v: %v", time.Since(began), err)
 		}
 		if took := time.Since(began); took < 2*writeTimeout {
-			t.Errorf("the reader took only %v", took)
+			t.Errorf("the read took only %v, want at least twice the write timeout", took)
 		}
 	})
 }
@@ -100,7 +100,7 @@ func TestWrite_RequestedDeadlineOnlyShortens(t *testing.T) {
 			go func() {
 				time.Sleep(time.Millisecond)
 				_ = c.SetWriteDeadline(began.Add(tc.requested))
-				_, _ = io.ReadFull(theirs, make([]byte, writePiece)) // the next piece must not lift it
+				_, _ = io.ReadFull(theirs, make([]byte, writePiece)) // writing the next piece must not extend the deadline
 			}()
 			_, err := c.Write(make([]byte, 2*writePiece))
 			if took := time.Since(began).Truncate(time.Second); err == nil || took != tc.want {
@@ -118,7 +118,7 @@ func TestConnections_StalledClientYieldsToANewOne(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		send(second, getDescription)
 		synctest.Wait()
-		closedAfter(t, l.dial(), 0) // they may still be about to read
+		closedAfter(t, l.dial(), 0) // rejected, because the first two do not count as stalled yet
 		time.Sleep(stallForClient)
 		getLivez(t, l.dial())
 		closedAfter(t, first, 0)

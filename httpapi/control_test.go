@@ -34,7 +34,7 @@ func TestServer_Control_ReportsTheResultOfTheScript(t *testing.T) {
 	// A node that responds is not paused any more.
 	checkResponse(t, s, "POST", controlPath, controlBody("pause", "n1"), `{"node":"n1","action":"pause","state":"running","output":"paused n1"}`, "40")
 	if w := do(t, s, "POST", controlPath, controlBody("start", "n2")); w.Code != 409 || !strings.Contains(w.Body.String(), `"code":"control_failed","detail":"cannot start n2"`) {
-		t.Errorf("got %d %s", w.Code, w.Body)
+		t.Errorf("a failing script: got %d %s, want 409 with control_failed", w.Code, w.Body)
 	}
 }
 
@@ -43,7 +43,7 @@ func TestServer_Control_RefusesMembersWhoseIDsMeanSomethingElse(t *testing.T) {
 	s := newServer(t, fakeWithMembers(ids...), withControl)
 	for _, id := range ids {
 		if w := do(t, s, "POST", controlPath, controlBody("kill", id)); w.Code != 400 || !strings.Contains(w.Body.String(), "would not understand") {
-			t.Errorf("%s: got %d %s", id, w.Code, w.Body)
+			t.Errorf("%s: got %d %s, want 400", id, w.Code, w.Body)
 		}
 	}
 }
@@ -67,7 +67,7 @@ func TestServer_Control_AcceptsOnlyPagesOfMembers(t *testing.T) {
 		{"n1:1", "http://other.example", 403},
 		{"other.example", "http://other.example", 403},
 	} {
-		if w := askAs(s, "POST", "http://"+c.host+controlPath, controlBody("kill", "n2"), "Origin", c.origin); w.Code != c.want {
+		if w := doWithHeaders(s, "POST", "http://"+c.host+controlPath, controlBody("kill", "n2"), "Origin", c.origin); w.Code != c.want {
 			t.Errorf("%+v: got %d %s", c, w.Code, w.Body)
 		}
 	}
@@ -77,30 +77,30 @@ func TestServer_Control_IsExemptFromDroppedReplies(t *testing.T) {
 	s := newServer(t, fakeWithMembers("n2"), withControl)
 	defer s.lab.HealAll()
 	if w := do(t, s, "POST", faultsPath, `{"fault":"drop_reply","count":1,"duration_ms":600000}`); w.Code != 200 {
-		t.Fatalf("got %d %s", w.Code, w.Body)
+		t.Fatalf("injecting drop_reply: got %d %s, want 200", w.Code, w.Body)
 	}
 	if w := do(t, s, "POST", controlPath, controlBody("status", "n2")); w.Code != 200 || s.lab.Empty() {
-		t.Errorf("got %d %s, and the faults %v", w.Code, w.Body, s.lab.List())
+		t.Errorf("got %d %s and the faults %v, want 200 and the fault still active", w.Code, w.Body, s.lab.List())
 	}
 }
 
 // playControl collects every response of POST /v1/control. It starts processes, so it cannot run in
 // a synctest bubble.
-func playControl(t *testing.T) []answered {
+func playControl(t *testing.T) []recordedResponse {
 	const call = "POST " + controlPath
 	b := fakeWithMembers("n2")
 	x := &scene{t: t, servers: map[string]*Server{"on": newServer(t, b, withControl), "off": newServer(t, b)}}
 	body := controlBody("status", "n2")
-	x.say("on", call, body, 200)
-	x.say("on", call, controlBody("status", "n9"), 400)
-	x.say("off", call, body, 404)
-	x.say("on", call, controlBody("start", "n2"), 409)
-	x.say("on", call, strings.Repeat(" ", maxBody+1), 413)
+	x.expect("on", call, body, 200)
+	x.expect("on", call, controlBody("status", "n9"), 400)
+	x.expect("off", call, body, 404)
+	x.expect("on", call, controlBody("start", "n2"), 409)
+	x.expect("on", call, strings.Repeat(" ", maxBody+1), 413)
 	r := request(call, body)
 	r.Header.Set("Origin", "http://other.example")
-	x.ask(x.servers["on"], r)
+	x.record(x.servers["on"], r)
 	r = request(call, body)
 	r.Body = io.NopCloser(failingReader{os.ErrDeadlineExceeded})
-	x.ask(x.servers["on"], r)
+	x.record(x.servers["on"], r)
 	return x.answers
 }

@@ -14,11 +14,10 @@ import (
 
 var defaultTTL = decode.MillisBounds(DefaultConfig().MinTTL, DefaultConfig().MaxTTL)
 
-// FuzzDecode: whatever is accepted is valid UTF-8 and means to encoding/json
-// just what it meant to us, with every field of it legal. Whatever is refused
-// names a field.
+// Every body that a decoder accepts is valid UTF-8, has only valid fields, and decodes to the same
+// values as with encoding/json. Every rejection names a field.
 func FuzzDecode(f *testing.F) {
-	for _, tc := range hostile {
+	for _, tc := range invalidRequests {
 		if len(tc.body) < 1000 {
 			f.Add([]byte(tc.body))
 		}
@@ -30,7 +29,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		a, errA := decode.Acquire(body, defaultTTL)
 		var wa wire.AcquireRequest
-		if judge(t, body, errA, &wa) {
+		if checkDecoded(t, body, errA, &wa) {
 			want := lease.Acquire{
 				Name: wa.Name, Holder: wa.Holder, RequestID: wa.RequestID,
 				TTL: time.Duration(wa.TTLMillis) * time.Millisecond, Value: wa.Value, Reclaim: wa.Reclaim, ReclaimToken: wa.ReclaimToken,
@@ -41,7 +40,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		r, errR := decode.Renew(body, defaultTTL)
 		var wr wire.RenewRequest
-		if judge(t, body, errR, &wr) {
+		if checkDecoded(t, body, errR, &wr) {
 			value := r.Value
 			r.Value = nil
 			want := lease.Renew{Name: wr.Name, Holder: wr.Holder, Token: wr.Token, TTL: time.Duration(wr.TTLMillis) * time.Millisecond}
@@ -51,17 +50,17 @@ func FuzzDecode(f *testing.F) {
 		}
 		rel, errRel := decode.Release(body)
 		var wrel wire.ReleaseRequest
-		if judge(t, body, errRel, &wrel) && (rel != lease.Release(wrel) || rel.Token == 0) {
+		if checkDecoded(t, body, errRel, &wrel) && (rel != lease.Release(wrel) || rel.Token == 0) {
 			t.Errorf("%q: got %+v, want %+v", body, rel, wrel)
 		}
 		rev, errRev := decode.Revoke(body)
 		var wrev wire.RevokeRequest
-		if judge(t, body, errRev, &wrev) && (rev != (lease.Revoke{Name: wrev.Name, Token: wrev.Token, Reason: wrev.Reason}) || rev.Token == 0 || rev.Check() != nil) {
+		if checkDecoded(t, body, errRev, &wrev) && (rev != (lease.Revoke{Name: wrev.Name, Token: wrev.Token, Reason: wrev.Reason}) || rev.Token == 0 || rev.Check() != nil) {
 			t.Errorf("%q: got %+v, want %+v", body, rev, wrev)
 		}
 		w, errW := decode.Write("a", body)
 		var ww wire.WriteRequest
-		if judge(t, body, errW, &ww) {
+		if checkDecoded(t, body, errW, &ww) {
 			want := lease.Write{Register: "a", Value: ww.Value, Token: ww.Token, Lease: ww.Lease}
 			if w != want || w.Check() != nil {
 				t.Errorf("%q: got %+v, want %+v", body, w, want)
@@ -70,13 +69,13 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// judge checks the verdict on a body and, if it was accepted, decodes it as
-// encoding/json does.
-func judge(t *testing.T, body []byte, err error, into any) (accepted bool) {
+// checkDecoded checks a decoder's error for a body. If the decoder accepted the body, checkDecoded
+// also decodes it with encoding/json, so that the caller can compare the results.
+func checkDecoded(t *testing.T, body []byte, err error, into any) (accepted bool) {
 	t.Helper()
 	if err != nil {
 		if p, _ := problem(err); p.Status != 400 || p.Field == "" || p.Detail == "" {
-			t.Errorf("%q: refused with %#v", body, err)
+			t.Errorf("%q: rejected with %#v, want a 400 with a field and a detail", body, err)
 		}
 		return false
 	}
@@ -91,7 +90,7 @@ func judge(t *testing.T, body []byte, err error, into any) (accepted bool) {
 	return true
 }
 
-// The path of each write begins here.
+// BenchmarkDecodeAcquire measures the decoding of a typical acquire.
 func BenchmarkDecodeAcquire(b *testing.B) {
 	body := []byte(`{"name":"jobs/nightly-report","holder":"worker-17.example.com:4711","ttl_ms":10000,"request_id":"r-0123456789abcdef0123456789abcdef"}`)
 	b.SetBytes(int64(len(body)))
@@ -103,7 +102,8 @@ func BenchmarkDecodeAcquire(b *testing.B) {
 	}
 }
 
-// The same body by encoding/json, which is far less strict, to compare.
+// BenchmarkDecodeAcquireEncodingJSON decodes the same body with the far less strict encoding/json,
+// for comparison.
 func BenchmarkDecodeAcquireEncodingJSON(b *testing.B) {
 	body := []byte(`{"name":"jobs/nightly-report","holder":"worker-17.example.com:4711","ttl_ms":10000,"request_id":"r-0123456789abcdef0123456789abcdef"}`)
 	b.SetBytes(int64(len(body)))
@@ -116,7 +116,8 @@ func BenchmarkDecodeAcquireEncodingJSON(b *testing.B) {
 	}
 }
 
-// A whole acquire but for the network and the backend.
+// BenchmarkServeAcquire measures the handling of an acquire, without the network and with a fake
+// backend.
 func BenchmarkServeAcquire(b *testing.B) {
 	s := newServer(b, newFake())
 	b.ReportAllocs()

@@ -18,24 +18,24 @@ import (
 	"leasehold/transport/memory"
 )
 
-var underTLS = flag.Bool("tls", false, "make every connection of these tests under TLS")
+var underTLS = flag.Bool("tls", false, "use TLS for the in-memory connections of these tests")
 
-// newCertificate makes files for a node on 127.0.0.1.
-func newCertificate(folder string) (certs.Files, error) {
-	name, err := certs.Create(folder, "127.0.0.1")
+// newCertificate creates the certificate files for a node on 127.0.0.1.
+func newCertificate(dir string) (certs.Files, error) {
+	name, err := certs.Create(dir, "127.0.0.1")
 	return certs.Files{
-		Cert: name, Key: strings.TrimSuffix(name, ".pem") + "-key.pem", CA: filepath.Join(folder, "ca.pem"), Host: "127.0.0.1",
+		Cert: name, Key: strings.TrimSuffix(name, ".pem") + "-key.pem", CA: filepath.Join(dir, "ca.pem"), Host: "127.0.0.1",
 	}, err
 }
 
-// forPipes is the certificate of servers behind pipes.
-var forPipes = sync.OnceValue(func() tls.Certificate {
-	folder, err := os.MkdirTemp("", "")
+// pipeCertificate returns the server certificate for in-memory connections.
+var pipeCertificate = sync.OnceValue(func() tls.Certificate {
+	dir, err := os.MkdirTemp("", "")
 	if err != nil {
 		panic(err)
 	}
-	defer os.RemoveAll(folder)
-	files, err := newCertificate(folder)
+	defer os.RemoveAll(dir)
+	files, err := newCertificate(dir)
 	if err != nil {
 		panic(err)
 	}
@@ -46,13 +46,13 @@ var forPipes = sync.OnceValue(func() tls.Certificate {
 	return pair
 })
 
-// encrypted is a connection under TLS, as package transport hands it over.
+// encrypted is a TLS connection with the Encrypted method that package transport provides.
 type encrypted struct{ *tls.Conn }
 
 func (encrypted) Encrypted() bool { return true }
 
-// buffered is a connection on which a short message does not wait for its reader, such as
-// the close_notify of TLS.
+// buffered returns both ends of a connection on which a short write, such as TLS's close_notify,
+// does not block until the peer reads.
 func buffered() (ours, theirs net.Conn) {
 	network := memory.New()
 	l, err := network.Host("h1:1").Listen("h1:1")
@@ -69,18 +69,18 @@ func buffered() (ours, theirs net.Conn) {
 	return ours, theirs
 }
 
-// needsPipe skips a test in which a write has to block at once.
+// needsPipe skips a test that needs an unbuffered connection, on which a write blocks immediately.
 func needsPipe(t *testing.T) {
 	if *underTLS {
-		t.Skip("a connection under TLS is buffered here")
+		t.Skip("with -tls, connections are buffered")
 	}
 }
 
-// secured puts both ends of a connection under TLS. A ticket for the next session would block the
-// server until the client reads.
+// secured wraps both ends of a connection in TLS. Session tickets are disabled, because sending one
+// would block the server until the client reads.
 func secured(ours, theirs net.Conn) (client, server net.Conn) {
-	end := tls.Server(theirs, &tls.Config{Certificates: []tls.Certificate{forPipes()}, SessionTicketsDisabled: true})
-	begin := tls.Client(ours, &tls.Config{InsecureSkipVerify: true}) // its clock may be that of a bubble
+	end := tls.Server(theirs, &tls.Config{Certificates: []tls.Certificate{pipeCertificate()}, SessionTicketsDisabled: true})
+	begin := tls.Client(ours, &tls.Config{InsecureSkipVerify: true}) // a synctest bubble's clock is outside the certificate's validity
 	go func() { _ = end.Handshake() }()
 	if err := begin.Handshake(); err != nil {
 		panic(err)
@@ -88,8 +88,8 @@ func secured(ours, theirs net.Conn) (client, server net.Conn) {
 	return begin, encrypted{end}
 }
 
-// overTCP runs a test with a listener of the system, whose connections are under TLS the
-// second time, as those of a node with a certificate.
+// overTCP runs a test twice with a real TCP listener: first in plaintext, and then with TLS, as on
+// a node with a certificate.
 func overTCP(t *testing.T, test func(t *testing.T, l net.Listener, dial func() net.Conn)) {
 	t.Run("plain", func(t *testing.T) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -131,9 +131,9 @@ func dialTCP(t *testing.T, l net.Listener) net.Conn {
 	return conn
 }
 
-// hangUp closes our direction of a connection, as the end of a process does, so that a test
-// can still see what is sent.
-func hangUp(t *testing.T, conn net.Conn) {
+// closeWrite half-closes a connection. To the server the client appears to have disconnected, but the
+// test can still read what the server sends.
+func closeWrite(t *testing.T, conn net.Conn) {
 	t.Helper()
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()

@@ -33,7 +33,8 @@ func (b *fakeBackend) Leader() (cluster.Peer, uint64) {
 	return cluster.Peer{ID: "n2", Address: "h2:2"}, 4
 }
 
-// eventBackend has a real state machine, to which a test applies what it likes.
+// eventBackend is a fake backend with a real state machine, to which a test applies commands
+// directly.
 type eventBackend struct {
 	*fakeBackend
 	machine *fsm.Machine
@@ -67,7 +68,7 @@ func (b *eventBackend) apply(c lease.Command) uint64 {
 	return b.index
 }
 
-// acquire asks for a lease, and waits for it if it is held.
+// acquire applies an acquire that joins the queue if the lease is held.
 func (b *eventBackend) acquire(name string) uint64 {
 	return b.apply(lease.Acquire{Name: name, Holder: "h", RequestID: fmt.Sprint(b.index), TTL: time.Second, Wait: time.Second})
 }
@@ -91,9 +92,8 @@ func (b *eventBackend) restore(t *testing.T, ahead uint64) {
 	b.index = other.index
 }
 
-// streaming runs a test against a served Server with a real state machine, in
-// virtual time. A stream, or anything of it, that is left when it ends fails the
-// test.
+// streaming runs a test in a synctest bubble, against a running Server with a real state machine.
+// The test fails if a stream or one of its goroutines is left at the end.
 func streaming(t *testing.T, test func(t *testing.T, b *eventBackend, s *Server, l *pipeListener)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newEventBackend(t)
@@ -117,7 +117,7 @@ func streaming(t *testing.T, test func(t *testing.T, b *eventBackend, s *Server,
 	})
 }
 
-// open is the number of streams.
+// open returns the number of open streams.
 func (s *Server) open() int {
 	s.streams.mu.Lock()
 	defer s.streams.mu.Unlock()
@@ -131,7 +131,8 @@ type reader struct {
 	lines *bufio.Scanner
 }
 
-// follow asks for events and reads the headers. Each header line is a whole one.
+// follow opens an event stream and reads the response headers. Each of headers is a complete header
+// line.
 func follow(t *testing.T, l *pipeListener, query string, headers ...string) *reader {
 	t.Helper()
 	conn := l.dial()
@@ -140,21 +141,21 @@ func follow(t *testing.T, l *pipeListener, query string, headers ...string) *rea
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkPlace(t, resp.Header)
+	checkNodeHeaders(t, resp.Header)
 	if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != "text/event-stream" {
 		body, _ := io.ReadAll(resp.Body)
 		t.Fatalf("got %d %s: %s", resp.StatusCode, resp.Header.Get("Content-Type"), body)
 	}
 	lines := bufio.NewScanner(resp.Body)
-	lines.Split(asBrowsersDo)
+	lines.Split(scanEventLines)
 	return &reader{conn, resp, lines}
 }
 
 type sent struct{ id, event, data string }
 
-// asBrowsersDo splits lines as the HTML standard says: at line feeds, carriage returns, or
-// both. It passes comments over.
-func asBrowsersDo(data []byte, _ bool) (advance int, line []byte, err error) {
+// scanEventLines splits lines at line feeds and carriage returns, as browsers do for server-sent
+// events, and skips comment lines.
+func scanEventLines(data []byte, _ bool) (advance int, line []byte, err error) {
 	for {
 		end := bytes.IndexAny(data[advance:], "\r\n")
 		if end < 0 {
@@ -167,7 +168,7 @@ func asBrowsersDo(data []byte, _ bool) (advance int, line []byte, err error) {
 	}
 }
 
-// next reads one server-sent event, and gives none at the end of the stream.
+// next reads one server-sent event. It returns false at the end of the stream.
 func (r *reader) next(t *testing.T) (got sent, ok bool) {
 	t.Helper()
 	for r.lines.Scan() {
@@ -182,13 +183,13 @@ func (r *reader) next(t *testing.T) (got sent, ok bool) {
 		case "":
 			return got, true
 		default:
-			t.Fatalf("the stream has a line %q", r.lines.Text())
+			t.Fatalf("the stream has the unexpected line %q", r.lines.Text())
 		}
 	}
 	return got, false
 }
 
-// events reads n events of the log, and passes heartbeats over.
+// events reads n log events, and skips heartbeats.
 func (r *reader) events(t *testing.T, n int) (events []wire.Event) {
 	t.Helper()
 	for len(events) < n {
@@ -204,7 +205,7 @@ func (r *reader) events(t *testing.T, n int) (events []wire.Event) {
 			t.Fatal(err)
 		}
 		if got.id != fmt.Sprint(ev.Index) || got.event != ev.Kind {
-			t.Errorf("id %s, event %s with the data %s", got.id, got.event, got.data)
+			t.Errorf("id %s and event %s do not match the data %s", got.id, got.event, got.data)
 		}
 		events = append(events, ev)
 	}
@@ -215,13 +216,13 @@ func (r *reader) heartbeat(t *testing.T) (beat wire.Heartbeat) {
 	t.Helper()
 	got, _ := r.next(t)
 	if err := json.Unmarshal([]byte(got.data), &beat); err != nil || got.event != heartbeatEvent || got.id != fmt.Sprint(beat.Since) {
-		t.Fatalf("got %+v, want a heartbeat with the place to resume from as its id", got)
+		t.Fatalf("got %+v, want a heartbeat whose id is the index to resume from", got)
 	}
 	return beat
 }
 
-// brief writes events as "index kind name", with a plus if there is more of the
-// entry.
+// brief formats events as "index kind name", followed by a plus if more events of the same entry
+// follow.
 func brief(events []wire.Event) string {
 	var b strings.Builder
 	for _, ev := range events {
@@ -234,8 +235,8 @@ func brief(events []wire.Event) string {
 	return strings.TrimSpace(b.String())
 }
 
-// A stream begins with a heartbeat, sends what was and then what happens, says
-// which events belong to one entry, and beats every second.
+// A stream begins with a heartbeat, and sends past events and then new ones. It marks events that
+// belong to the same entry, and sends a heartbeat every second.
 func TestEvents_Stream(t *testing.T) {
 	streaming(t, func(t *testing.T, b *eventBackend, s *Server, l *pipeListener) {
 		b.apply(lease.Lead{Node: "n1"})
@@ -250,7 +251,7 @@ func TestEvents_Stream(t *testing.T) {
 			}
 		}
 		if beat := r.heartbeat(t); beat.Index != 2 || beat.Since != 0 || beat.Term != 4 || beat.Node != "n1" || *beat.Leader != (wire.Node{ID: "n2", Address: "h2:2"}) {
-			t.Errorf("the first heartbeat is %+v", beat)
+			t.Errorf("the first heartbeat is %+v, want index 2, since 0, term 4, node n1 and leader n2", beat)
 		}
 		if got, want := brief(r.events(t, 2)), "1 leader n1\n2 granted a"; got != want {
 			t.Errorf("got %s\nwant %s", got, want)
@@ -264,32 +265,32 @@ func TestEvents_Stream(t *testing.T) {
 			began := time.Now()
 			beat := r.heartbeat(t)
 			if beat.Index != 4 || beat.Since != 4 || time.Since(began) != heartbeatPeriod {
-				t.Errorf("after %v: %+v", time.Since(began), beat)
+				t.Errorf("got a heartbeat after %v: %+v, want one per period with index 4 and since 4", time.Since(began), beat)
 			}
 		}
 		r.conn.Close()
 		synctest.Wait()
 		if n := s.open(); n != 0 {
-			t.Errorf("the client has gone, and %d streams are left", n)
+			t.Errorf("%d streams are open after the client disconnected, want 0", n)
 		}
 	})
 }
 
-// A heartbeat names the cluster, so that a reader notices when it was created anew. A proxy may
-// drop the header that says so too.
+// A heartbeat names the cluster, so that a reader notices when the cluster has been recreated. A
+// response header also names it, but a proxy may drop that header.
 func TestEvents_Heartbeat_NamesTheCluster(t *testing.T) {
 	streaming(t, func(t *testing.T, b *eventBackend, _ *Server, l *pipeListener) {
 		b.members.ClusterID = "c1"
 		r := follow(t, l, "")
 		defer r.conn.Close()
 		if beat := r.heartbeat(t); beat.ClusterID != "c1" {
-			t.Errorf("it is of cluster %q, want c1", beat.ClusterID)
+			t.Errorf("the heartbeat names the cluster %q, want c1", beat.ClusterID)
 		}
 	})
 }
 
-// Some clients end lines at line feeds alone, and take whatever has an id for an event of the
-// log. To them the id of a heartbeat is part of a comment.
+// Some older clients split lines only at line feeds, and treat everything with an id as a log
+// event. To them, the id of a heartbeat must look like part of a comment.
 func TestEvents_Heartbeat_ForOlderClients(t *testing.T) {
 	streaming(t, func(t *testing.T, _ *eventBackend, _ *Server, l *pipeListener) {
 		r := follow(t, l, "")
@@ -305,8 +306,8 @@ func TestEvents_Heartbeat_ForOlderClients(t *testing.T) {
 	})
 }
 
-// Where a stream begins: now, after since, after the header, which counts for
-// more, and in the future with nothing before it.
+// By default, a stream starts at the current index. The since parameter selects another index, and
+// the Last-Event-ID header overrides it. The index may lie in the future.
 func TestEvents_Since(t *testing.T) {
 	for _, tt := range []struct {
 		query  string
@@ -329,7 +330,7 @@ func TestEvents_Since(t *testing.T) {
 			}
 			r := follow(t, l, tt.query, tt.header...)
 			if beat := r.heartbeat(t); beat.Index != 4 || beat.Since != tt.since {
-				t.Errorf("%q %q: the first heartbeat is %+v", tt.query, tt.header, beat)
+				t.Errorf("%q %q: the first heartbeat is %+v, want index 4 and since %d", tt.query, tt.header, beat, tt.since)
 			}
 			b.acquire("new")
 			b.acquire("newer")
@@ -346,8 +347,8 @@ func TestEvents_Since(t *testing.T) {
 	}
 }
 
-// A prefix picks leases and registers by name, also out of an entry that renews many, and every
-// change of leader; what it leaves out moves the place of the reader on.
+// A prefix selects leases and registers by name, also within a RenewMany entry. Leader changes are
+// always sent. Entries that are filtered out still advance the reader's position.
 func TestEvents_Prefix(t *testing.T) {
 	streaming(t, func(t *testing.T, b *eventBackend, _ *Server, l *pipeListener) {
 		a := b.acquire("jobs/a")
@@ -366,13 +367,13 @@ func TestEvents_Prefix(t *testing.T) {
 			t.Errorf("got %s\nwant %s", got, want)
 		}
 		if beat := r.heartbeat(t); beat.Since != 10 || beat.Index != 10 {
-			t.Errorf("the heartbeat says %+v", beat)
+			t.Errorf("the heartbeat is %+v, want index 10 and since 10", beat)
 		}
 	})
 }
 
-// What comes when a client asks for what is no longer there, at the start and in
-// the middle of a stream.
+// If the requested events have been discarded, an open stream ends with a "compacted" event, and a
+// new request gets 410.
 func TestEvents_Compacted(t *testing.T) {
 	streaming(t, func(t *testing.T, b *eventBackend, s *Server, l *pipeListener) {
 		b.acquire("a")
@@ -382,32 +383,32 @@ func TestEvents_Compacted(t *testing.T) {
 		got, ok := r.next(t)
 		var p wire.Problem
 		if err := json.Unmarshal([]byte(got.data), &p); err != nil || !ok || got.id != "" || got.event != "compacted" {
-			t.Fatalf("got %+v, %v", got, err)
+			t.Fatalf("got %+v, %v, want a compacted event without an id", got, err)
 		}
 		if p.Code != "compacted" || p.Status != 410 || p.Index != 101 || !strings.Contains(p.Detail, "list the leases") {
-			t.Errorf("the problem is %+v", p)
+			t.Errorf("the problem is %+v, want 410 compacted at index 101, with advice to list the leases", p)
 		}
 		if got, ok := r.next(t); ok {
-			t.Errorf("the stream goes on with %+v", got)
+			t.Errorf("the stream continues with %+v after the compacted event", got)
 		}
 
 		for _, query := range []string{"?since=0", "?since=100"} {
 			p := problemIn(t, do(t, s, "GET", "/v1/events"+query, ""))
 			if p.Status != 410 || p.Code != "compacted" || p.Index != 101 {
-				t.Errorf("%s: %+v", query, p)
+				t.Errorf("%s: got %+v, want 410 compacted at index 101", query, p)
 			}
 		}
 		r = follow(t, l, "?since=101")
 		r.heartbeat(t)
 		b.acquire("b")
 		if got := brief(r.events(t, 1)); got != "102 granted b" {
-			t.Errorf("after the snapshot: %s", got)
+			t.Errorf("after the snapshot: got %s, want 102 granted b", got)
 		}
 	})
 }
 
-// Nonsense is refused with the name of the field, before anything is sent.
-func TestEvents_Hostile(t *testing.T) {
+// An invalid parameter is rejected before the stream starts, and the error names the parameter.
+func TestEvents_RejectsInvalidParameters(t *testing.T) {
 	s := newServer(t, newEventBackend(t))
 	for query, field := range map[string]string{
 		"since=-1": "since", "since=": "since", "since": "since", "since=01": "since", "since=1.0": "since", "since=1e3": "since",
@@ -430,21 +431,22 @@ func TestEvents_Hostile(t *testing.T) {
 	}
 }
 
-// HEAD says what GET would and ends.
+// HEAD returns the headers of a stream and does not keep it open. POST is not allowed.
 func TestEvents_Head(t *testing.T) {
 	b := newEventBackend(t)
 	b.acquire("a")
 	s := newServer(t, b)
 	w := do(t, s, "HEAD", "/v1/events?since=0", "")
 	if w.Code != 200 || w.Header().Get("Content-Type") != "text/event-stream" || w.Body.Len() != 0 || s.open() != 0 {
-		t.Errorf("got %d, %v, %q, %d streams", w.Code, w.Header(), w.Body, s.open())
+		t.Errorf("HEAD: got %d, %v, body %q and %d open streams, want 200 with only the headers of a stream", w.Code, w.Header(), w.Body, s.open())
 	}
 	if w := do(t, s, "POST", "/v1/events", ""); w.Code != 405 || w.Header().Get("Allow") != "GET, HEAD" {
-		t.Errorf("POST: %d, Allow %q", w.Code, w.Header().Get("Allow"))
+		t.Errorf("POST: got %d with Allow %q, want 405 with GET, HEAD", w.Code, w.Header().Get("Allow"))
 	}
 }
 
-// A reader that takes nothing for 10 s is cut off, not before, and the others go on.
+// A reader that reads nothing for 10 seconds is disconnected, but no earlier. Other readers are not
+// affected.
 func TestEvents_BlockedReader(t *testing.T) {
 	needsPipe(t)
 	streaming(t, func(t *testing.T, b *eventBackend, s *Server, l *pipeListener) {
@@ -464,15 +466,15 @@ func TestEvents_BlockedReader(t *testing.T) {
 			t.Errorf("after 10.2 s there are %d streams, want 1", n)
 		}
 		if got, ok := slow.next(t); ok {
-			t.Errorf("the slow reader got %+v", got)
+			t.Errorf("the blocked reader got %+v, want the end of the stream", got)
 		}
 		b.acquire("a")
 		other.events(t, 1)
 	})
 }
 
-// A reader that takes nothing and falls more than 1,000 entries behind is cut off
-// without waiting for the 10 s.
+// A blocked reader that falls more than 1,000 entries behind is disconnected before the 10-second
+// write timeout.
 func TestEvents_ReaderFarBehind(t *testing.T) {
 	needsPipe(t)
 	streaming(t, func(t *testing.T, b *eventBackend, s *Server, l *pipeListener) {
@@ -484,19 +486,19 @@ func TestEvents_ReaderFarBehind(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		if n := s.open(); n != 1 {
-			t.Fatal("it was cut off at 1,000")
+			t.Fatal("the reader was disconnected when it was only 1,000 entries behind")
 		}
 		b.apply(lease.Lead{Node: "n1"})
 		time.Sleep(slowCheckPeriod)
 		synctest.Wait()
 		if n := s.open(); n != 0 {
-			t.Error("it was not cut off beyond 1,000")
+			t.Error("the reader is still connected although it is more than 1,000 entries behind")
 		}
 	})
 }
 
-// A reader that begins far back is not slow as long as it reads, however long it
-// takes, and even if it stops for longer than a reader at the end of the log may.
+// A reader that starts far behind is not disconnected as long as it keeps reading, even if it
+// pauses while it is more than maxBehind entries behind.
 func TestEvents_ReaderCatchesUp(t *testing.T) {
 	streaming(t, func(t *testing.T, b *eventBackend, s *Server, l *pipeListener) {
 		const backlog = 3 * maxBehind
@@ -513,13 +515,13 @@ func TestEvents_ReaderCatchesUp(t *testing.T) {
 			}
 		}
 		if s.open() != 1 {
-			t.Error("it was cut off")
+			t.Error("the reader was disconnected while it was catching up")
 		}
 	})
 }
 
-// A stopping server does not wait for its streams, neither for one that is read
-// nor for one that is blocked; and those that come later end at once.
+// Shutdown does not wait for streams, whether they are being read or are blocked. A stream that is
+// requested afterwards ends immediately.
 func TestEvents_Shutdown(t *testing.T) {
 	streaming(t, func(t *testing.T, _ *eventBackend, s *Server, l *pipeListener) {
 		blocked := follow(t, l, "")
@@ -539,19 +541,19 @@ func TestEvents_Shutdown(t *testing.T) {
 		defer cancel()
 		began := time.Now()
 		if err := s.Shutdown(ctx); err != nil || time.Since(began) > time.Second {
-			t.Errorf("Shutdown took %v and came to %v", time.Since(began), err)
+			t.Errorf("Shutdown took %v and returned %v, want no error within 1s", time.Since(began), err)
 		}
 		<-ended
 		if err := reading.lines.Err(); err != nil {
-			t.Errorf("the stream that was read did not end as it should: %v", err)
+			t.Errorf("the stream that was being read did not end cleanly: %v", err)
 		}
 		if w := do(t, s, "GET", "/v1/events", ""); w.Code != 200 || w.Body.Len() != 0 {
-			t.Errorf("a late one gets %d %q", w.Code, w.Body)
+			t.Errorf("a stream after Shutdown got %d %q, want 200 and no body", w.Code, w.Body)
 		}
 	})
 }
 
-// A panic in a stream breaks its connection off, is logged, and leaves nothing.
+// A panic in a stream aborts the connection and unregisters the stream.
 func TestStream_Panic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, newFake())
@@ -560,7 +562,7 @@ func TestStream_Panic(t *testing.T) {
 			func() {
 				defer func() {
 					if got := recover(); got != http.ErrAbortHandler {
-						t.Errorf("%v became %v", v, got)
+						t.Errorf("a panic with %v was passed on as %v, want http.ErrAbortHandler", v, got)
 					}
 				}()
 				s.writeStream(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil), response{stream: func(*stream) error { panic(v) }})
@@ -568,12 +570,12 @@ func TestStream_Panic(t *testing.T) {
 		}
 		synctest.Wait()
 		if s.open() != 0 {
-			t.Error("the stream is still there")
+			t.Error("the stream is still registered after the panic")
 		}
 	})
 }
 
-// Every kind of event has the fields that concern it.
+// Each kind of event is encoded with only the fields that apply to it.
 func TestEventOf(t *testing.T) {
 	for want, ev := range map[string]lease.Event{
 		`{"index":7,"term":3,"at":"2023-11-14T22:13:20.000Z","kind":"leader","node":"n1","why":"n1 won term 3; every lease has its full TTL again"}`: {Kind: lease.KindLeader, Name: "n1"},
@@ -599,7 +601,8 @@ func TestEventOf(t *testing.T) {
 	}
 }
 
-// Every refusal that can stand in the log has a code of its own kind.
+// Every cause of a refusal in the log has an error code other than "internal". The codes are
+// distinct, except that ErrNotLive may share one.
 func TestCauseOf(t *testing.T) {
 	got := make(map[string]error)
 	for _, err := range []error{
@@ -608,7 +611,7 @@ func TestCauseOf(t *testing.T) {
 	} {
 		code := causeOf(err)
 		if code == "internal" || got[code] != nil {
-			t.Errorf("%v has the code %q, as has %v", err, code, got[code])
+			t.Errorf("%v has the code %q, which is internal or is also the code of %v", err, code, got[code])
 		}
 		got[code] = err
 	}
@@ -617,8 +620,8 @@ func TestCauseOf(t *testing.T) {
 	}
 }
 
-// Many streams with many filters, and a machine that does much: everybody gets
-// what concerns him, in order, nothing twice, and each entry whole.
+// With many concurrent streams and different prefixes, each reader receives exactly its matching
+// events: once, in order, and with complete entries.
 func TestEvents_ManyReaders(t *testing.T) {
 	streaming(t, func(t *testing.T, b *eventBackend, _ *Server, l *pipeListener) {
 		const readers, rounds = 20, 300

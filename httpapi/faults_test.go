@@ -17,7 +17,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// labNodes is a lab of three nodes with servers, in a bubble, and a client.
+// labNodes is a three-node cluster with fault injection and HTTP servers in a synctest bubble, and
+// a client for it.
 type labNodes struct {
 	*clustertest.Cluster
 	t    *testing.T
@@ -41,14 +42,14 @@ func checkLab(t *testing.T, f func(t *testing.T, x *labNodes)) {
 	})
 }
 
-// send asks a node for a call.
+// send sends a request to the node with that ID.
 func (x *labNodes) send(id, method, path, body string) (status int, answer string, err error) {
 	r, err := http.NewRequest(method, "http://"+clustertest.AddressOf(id)+path, strings.NewReader(body))
 	if err != nil {
 		x.t.Fatal(err)
 	}
 	if method == "POST" {
-		r.GetBody = nil // or net/http would follow a redirect, or send it again, by itself
+		r.GetBody = nil // prevents net/http from following a redirect or retrying
 	}
 	resp, err := x.http.Do(r)
 	if err != nil {
@@ -59,12 +60,12 @@ func (x *labNodes) send(id, method, path, body string) (status int, answer strin
 	return resp.StatusCode, string(b), err
 }
 
-// must asks a node for a call and wants 200.
+// must is like send, but fails the test unless the status is 200.
 func (x *labNodes) must(id, method, path, body string) string {
 	x.t.Helper()
 	status, answer, err := x.send(id, method, path, body)
 	if err != nil || status != 200 {
-		x.t.Fatalf("%s asked %s %s %s: %d %s, %v", id, method, path, body, status, answer, err)
+		x.t.Fatalf("node %s, %s %s %s: got %d %s, %v, want 200", id, method, path, body, status, answer, err)
 	}
 	return answer
 }
@@ -78,16 +79,16 @@ func unmarshal(t *testing.T, text string, into any) {
 	}
 }
 
-// A cut to clients stalls requests on the connections that there are and on new ones,
-// those about faults too, until it heals by itself. The answer to the request that
-// began it gets away. The cluster goes on meanwhile.
+// A cut to clients stalls all requests until it expires, on existing and new connections, and even
+// for /v1/faults. Only the response to the request that injected it gets through. Raft is not
+// affected.
 func TestFaults_Cut_Clients(t *testing.T) {
 	checkLab(t, func(t *testing.T, x *labNodes) {
 		leader := x.Leader()
 		start := time.Now()
 		x.must(leader.ID(), "POST", "/v1/faults", `{"fault":"cut","peers":["clients"],"duration_ms":3000}`)
 		if took := time.Since(start); took > 0 {
-			t.Errorf("the answer of the one who cut came after %v", took)
+			t.Errorf("the response to the injecting request took %v, want no delay", took)
 		}
 		term := leader.Status().Term
 		done := make(chan time.Duration, 3)
@@ -99,40 +100,40 @@ func TestFaults_Cut_Clients(t *testing.T) {
 		}
 		for range 3 {
 			if took := <-done; took != 3*time.Second {
-				t.Errorf("a request was answered after %v, want 3s", took)
+				t.Errorf("a request took %v, want 3s", took)
 			}
 		}
 		if leader.Status().Term != term {
-			t.Error("Raft has noticed")
+			t.Error("the term changed, although only clients were cut off")
 		}
 	})
 }
 
-// What clients send over a link that is cut one way is carried out, and its answer
-// stalls; the other way it is not carried out before the cut heals.
+// If only the outgoing direction to clients is jammed, a request is executed and its response
+// stalls. If the incoming direction is jammed, the request is not executed until the jam ends.
 func TestFaults_Cut_Clients_OneWay(t *testing.T) {
-	for direction, carriedOut := range map[string]bool{"out": true, "in": false} {
+	for direction, executed := range map[string]bool{"out": true, "in": false} {
 		checkLab(t, func(t *testing.T, x *labNodes) {
 			leader := x.Leader()
-			x.must(leader.ID(), "GET", "/livez", "") // a connection is there
+			x.must(leader.ID(), "GET", "/livez", "") // opens the connection
 			x.must(leader.ID(), "POST", "/v1/faults", `{"fault":"jam","peers":["clients"],"direction":"`+direction+`","duration_ms":3000}`)
 			done := make(chan string, 1)
 			go func() { done <- x.must(leader.ID(), "POST", "/v1/acquire", labAcquire) }()
 			time.Sleep(time.Second)
-			if made := leader.Status().Leases == 1; made != carriedOut {
-				t.Errorf("%s: the request was carried out: %v, want %v", direction, made, carriedOut)
+			if made := leader.Status().Leases == 1; made != executed {
+				t.Errorf("%s: the request was executed during the jam: %v, want %v", direction, made, executed)
 			}
 			start := time.Now()
 			var g wire.Grant
 			if unmarshal(t, <-done, &g); time.Since(start) != 2*time.Second || g.Token == 0 {
-				t.Errorf("%s: answered after another %v with %+v", direction, time.Since(start), g)
+				t.Errorf("%s: got the response after another %v: %+v, want a grant after 2s", direction, time.Since(start), g)
 			}
 		})
 	}
 }
 
-// A node answers about its own faults whoever leads, shows them in its status, and
-// heals them when it is told to.
+// Any node, even a follower, lists its own faults, shows them in its status, and heals them on
+// request.
 func TestFaults_ListAndHeal(t *testing.T) {
 	checkLab(t, func(t *testing.T, x *labNodes) {
 		follower := x.Follower().ID()
@@ -145,35 +146,35 @@ func TestFaults_ListAndHeal(t *testing.T) {
 		unmarshal(t, x.must(follower, "GET", "/v1/faults", ""), &list)
 		unmarshal(t, x.must(follower, "GET", "/v1/status", ""), &st)
 		if len(list.Faults) != 1 || list.Node != follower || list.Faults[0].ID != begun.ID || list.Faults[0].RemainingMillis != 58_500 || list.Faults[0].Kind != faults.Delay {
-			t.Errorf("on are %+v", list)
+			t.Errorf("the active faults are %+v, want only the delay, with 58.5s left", list)
 		}
 		if !st.Lab || len(st.Faults) != 1 || st.Faults[0].ID != begun.ID {
-			t.Errorf("the status says lab %v with %+v", st.Lab, st.Faults)
+			t.Errorf("the status has lab %v and the faults %+v, want true and the delay", st.Lab, st.Faults)
 		}
 		unmarshal(t, x.must(follower, "DELETE", "/v1/faults/"+begun.ID, ""), &healed)
 		if len(healed.Faults) != 1 || !x.Lab(follower).Empty() {
-			t.Errorf("healed are %+v", healed)
+			t.Errorf("DELETE healed %+v, want the one remaining fault", healed)
 		}
 		for i, id := range x.Running() {
 			if on := !x.Lab(id).Empty(); on {
-				t.Errorf("%d faults are on in %s", i, id)
+				t.Errorf("node %d (%s) still has active faults", i, id)
 			}
 		}
 	})
 }
 
-// A node has no link to itself that could be cut.
+// A node rejects a fault that names the node itself as a peer.
 func TestFaults_LinkToItself(t *testing.T) {
 	s := newServer(t, newFake())
 	s.enableLab(lab.New(nil, 1))
 	defer s.lab.Close()
 	p := problemIn(t, do(t, s, "POST", "/v1/faults", `{"fault":"cut","peers":["n2","n1"],"duration_ms":1000}`))
 	if p.Status != 400 || p.Field != "peers" || !strings.Contains(p.Detail, "contains n1") || !s.lab.Empty() {
-		t.Errorf("got %+v", p)
+		t.Errorf("got %+v, want 400 about peers and no active fault", p)
 	}
 }
 
-// A node that is no lab refuses, in plain words, whatever the request is.
+// Without --lab, every request for /v1/faults gets 403 with an explanation, whatever its body is.
 func TestFaults_NoLab(t *testing.T) {
 	s := newServer(t, newFake())
 	for _, call := range []string{"GET /v1/faults", "POST /v1/faults", "DELETE /v1/faults", "DELETE /v1/faults/f1"} {
@@ -181,22 +182,22 @@ func TestFaults_NoLab(t *testing.T) {
 		for _, body := range []string{"", `{"fault":"cut","duration_ms":1000}`, "rubbish"} {
 			p := problemIn(t, do(t, s, method, path, body))
 			if p.Status != 403 || p.Code != "forbidden" || !strings.Contains(p.Detail, "n1 was not started with --lab") {
-				t.Errorf("%s %s: got %+v", call, body, p)
+				t.Errorf("%s %s: got %+v, want 403 with a mention of --lab", call, body, p)
 			}
 		}
 	}
 	if w := do(t, s, "GET", "/v1/status", ""); strings.Contains(w.Body.String(), `"faults"`) || !strings.Contains(w.Body.String(), `"lab":false`) {
-		t.Errorf("its status is %s", w.Body)
+		t.Errorf("the status is %s, want lab false and no faults", w.Body)
 	}
 }
 
-// The page of another origin must not make a node fail.
+// A web page of another origin cannot inject a fault.
 func TestFaults_OtherOrigin(t *testing.T) {
 	s := newServer(t, newFake())
 	s.enableLab(lab.New(nil, 1))
 	r := request("POST /v1/faults", `{"fault":"clock_stall","duration_ms":60000}`)
 	r.Header.Set("Origin", "http://evil.example")
 	if p := problemIn(t, recorded(s, r)); p.Status != 403 || !s.lab.Empty() {
-		t.Errorf("got %+v", p)
+		t.Errorf("got %+v, want 403 and no active fault", p)
 	}
 }

@@ -28,7 +28,7 @@ func TestInvalidJSON_ShowsTheBodyAndAnExample(t *testing.T) {
 
 	p := problemIn(t, do(t, s, "POST", "/v1/renew", `{"name":"a","holder":"h"}`))
 	if p.Field != "token" || strings.Contains(p.Detail, "received") || !strings.Contains(p.Detail, "GET /v1/leases/NAME") {
-		t.Errorf("valid JSON without a token: got %+v", p)
+		t.Errorf("valid JSON without a token: got %+v, want a hint on how to find the token, without the body", p)
 	}
 }
 
@@ -42,7 +42,7 @@ func TestExampleBodies_AreAccepted(t *testing.T) {
 		}
 		tried++
 		if w := do(t, servers[rt.method], rt.method, strings.Replace(rt.pattern, "{name...}", "a", 1), body); w.Code != 200 {
-			t.Errorf("%s: got %d %s", rt.pattern, w.Code, w.Body)
+			t.Errorf("the example body of %s: got %d %s, want 200", rt.pattern, w.Code, w.Body)
 		}
 	}
 	if tried != len(exampleBodies) {
@@ -64,7 +64,7 @@ func TestWrongToken_IsCalledAMistakeOnlyIfTheSenderHoldsTheLease(t *testing.T) {
 		p, _ := problem(refusal(tc.ended, fakeLease, lease.Event{Cause: lease.ErrLost, Token: 9, Holder: tc.holder}))
 		if p.Status != 410 || p.Code != "lease_lost" || !strings.Contains(p.Detail, "stop the work") ||
 			strings.Contains(p.Detail, "mistyped") != tc.mistake {
-			t.Errorf("%s: got %d %s: %s", name, p.Status, p.Code, p.Detail)
+			t.Errorf("%s: got %d %s: %s; want 410 lease_lost (mentions a mistyped token: %v)", name, p.Status, p.Code, p.Detail, tc.mistake)
 		}
 	}
 }

@@ -2,8 +2,8 @@ package httpapi
 
 import "strings"
 
-// hostile are requests that must be refused, each with the field at fault.
-var hostile = []struct {
+// invalidRequests lists requests that must be rejected, each with the field that the error must name.
+var invalidRequests = []struct {
 	name   string
 	method string
 	target string
@@ -13,7 +13,7 @@ var hostile = []struct {
 	field  string
 	says   string // a part of the detail
 }{
-	// The document.
+	// The JSON document as a whole.
 	{"empty body", "POST", "/v1/acquire", ``, 400, "invalid_argument", "body", "empty"},
 	{"blank body", "POST", "/v1/acquire", " \n", 400, "invalid_argument", "body", "empty"},
 	{"a form", "POST", "/v1/acquire", `name=a&holder=h`, 400, "invalid_argument", "body", "object"},
@@ -86,7 +86,7 @@ var hostile = []struct {
 	{"boolean cut off", "POST", "/v1/acquire", acquireWith(`{`, `{"reclaim":tru,`), 400, "invalid_argument", "reclaim", "JSON"},
 	{"boolean run on", "POST", "/v1/acquire", acquireWith(`{`, `{"reclaim":truefalse,`), 400, "invalid_argument", "body", "JSON"},
 
-	// Optional fields that are present must be good ones.
+	// An optional field must be valid if it is present.
 	{"renew ttl_ms 0", "POST", "/v1/renew", `{"name":"a","holder":"h","token":1,"ttl_ms":0}`, 400, "invalid_argument", "ttl_ms", "from 100 to 86400000"},
 	{"empty request id", "POST", "/v1/acquire", acquireWith(`{`, `{"request_id":"",`), 400, "invalid_argument", "request_id", "empty"},
 	{"request id with a slash", "POST", "/v1/acquire", acquireWith(`{`, `{"request_id":"a/b",`), 400, "invalid_argument", "request_id", "128"},
@@ -153,5 +153,5 @@ var hostile = []struct {
 
 const acquireBody = `{"name":"a","holder":"h","ttl_ms":1000}`
 
-// acquireWith is a good acquire with one thing changed.
+// acquireWith returns the body of a valid acquire with one replacement.
 func acquireWith(old, changed string) string { return strings.Replace(acquireBody, old, changed, 1) }

@@ -33,7 +33,7 @@ func TestServersHeader_LeaderConfirmsOnlyAListThatItsMajorityDecides(t *testing.
 	}{
 		{"all three", "n1", 3, "h1:1,h2:1, h3:1", 200, "true"},
 		{"all five", "n1", 5, "h5:1,h4:1,h3:1,h2:1,h1:1", 200, "true"},
-		{"a node that was set up again", "n1", 1, "h1:1,h2:1,h3:1", 421, ""},
+		{"a node that was reinstalled", "n1", 1, "h1:1,h2:1,h3:1", 421, ""},
 		{"three of five, of which two may have left", "n1", 5, "h1:1,h2:1,h3:1", 421, ""},
 		{"a tie", "n1", 3, "h1:1,h2:1,h3:1,other:1", 421, ""},
 		{"a repeated address", "n1", 1, "h1:1,h1:1,other:1", 421, ""},
@@ -43,7 +43,7 @@ func TestServersHeader_LeaderConfirmsOnlyAListThatItsMajorityDecides(t *testing.
 	} {
 		b := newFake()
 		b.members = membersLedBy(tc.leader, tc.voters)
-		w := askPage(newServer(t, b), http.MethodGet, "/livez", "", serversHeader, tc.list)
+		w := doUnchecked(newServer(t, b), http.MethodGet, "/livez", "", serversHeader, tc.list)
 		if listed := w.Header().Get(listedHeader); w.Code != tc.status || listed != tc.listed {
 			t.Errorf("%s: got status %d and confirmation %q, want %d and %q", tc.name, w.Code, listed, tc.status, tc.listed)
 		}

@@ -11,8 +11,8 @@ import (
 	"leasehold/utf8text"
 )
 
-// checkRefused sends a request, compares the problem, and ensures that the
-// backend never hears of it.
+// checkRefused sends a request, and checks that it gets the expected problem and never reaches the
+// backend.
 func checkRefused(t *testing.T, method, target, body string, status int, code, field, says string) {
 	t.Helper()
 	b := newFake()
@@ -23,35 +23,35 @@ func checkRefused(t *testing.T, method, target, body string, status int, code, f
 		t.Errorf("got %d %s field %q, want %d %s field %q", p.Status, p.Code, p.Field, status, code, field)
 	}
 	if !strings.Contains(raw, says) {
-		t.Errorf("the detail %q does not say %q", p.Detail, says)
+		t.Errorf("the detail %q does not contain %q", p.Detail, says)
 	}
 	if len(b.calls) != 0 {
-		t.Errorf("the backend was asked: %v", b.calls)
+		t.Errorf("the backend received %v, want no calls", b.calls)
 	}
 	if len(p.Detail) > 600 {
-		t.Errorf("the detail is %d bytes long", len(p.Detail))
+		t.Errorf("the detail is %d bytes long, want at most 600", len(p.Detail))
 	}
 }
 
-// Nothing that is not exactly as documented reaches the backend.
-func TestServer_HostileInput(t *testing.T) {
-	for _, tc := range hostile {
+// An invalid request never reaches the backend.
+func TestServer_RejectsInvalidRequests(t *testing.T) {
+	for _, tc := range invalidRequests {
 		t.Run(tc.name, func(t *testing.T) {
 			checkRefused(t, tc.method, tc.target, tc.body, tc.status, tc.code, tc.field, tc.says)
 		})
 	}
 }
 
-// Numbers that are not whole, in bounds and written as plain digits are refused
-// with the bounds, for ttl_ms of both calls and for token.
-func TestServer_HostileNumbers(t *testing.T) {
+// ttl_ms and token must be integers within their bounds, written as plain digits. The error for any
+// other value states the bounds.
+func TestServer_RejectsInvalidNumbers(t *testing.T) {
 	numbers := []string{
 		`0`, `-0`, `-1`, `1.5`, `1000.0`, `1e3`, `1E3`, `1e300`, `-1e300`, `1e-3`, `"1000"`, `""`, `"x"`, `[1000]`, `{"ms":1000}`,
 		`18446744073709551616`, `99999999999999999999999999`, strings.Repeat("9", 5000), `0.1e1`,
 	}
 	ttls := append([]string{
 		`1`, `99`, `86400001`, `9223372036854`, `9223372036855`, `9223372036854775807`, `9223372036854775808`,
-		`18446744073709551615`, `18446744073710`, // times 1,000,000 these come round to small durations
+		`18446744073709551615`, `18446744073710`, // in nanoseconds, these would overflow to small durations
 	}, numbers...)
 	for _, n := range ttls {
 		t.Run("ttl_ms "+utf8text.Clip(n), func(t *testing.T) {
@@ -68,18 +68,18 @@ func TestServer_HostileNumbers(t *testing.T) {
 		})
 	}
 	for _, n := range []string{`01`, `+1`, `1.`, `.5`, `1e`, `--1`, `0x10`, `1_000`, `NaN`, `Infinity`} {
-		t.Run("no number "+n, func(t *testing.T) {
+		t.Run("not a number "+n, func(t *testing.T) {
 			b := newFake()
 			p := problemIn(t, do(t, newServer(t, b), "POST", "/v1/acquire", acquireWith(`1000`, n)))
 			if p.Code != "invalid_argument" || p.Field != "ttl_ms" && p.Field != "body" || len(b.calls) != 0 {
-				t.Errorf("got %+v", p)
+				t.Errorf("got %+v, want invalid_argument for ttl_ms or the body", p)
 			}
 		})
 	}
 }
 
-// The names that are refused are the same on every verb, in the body and in the
-// path, and none is redirected to another name.
+// Every route rejects the same invalid names, in the body and in the path, and never redirects to a
+// normalized name. A valid name in a path reaches the backend unescaped.
 func TestServer_Names(t *testing.T) {
 	long := strings.Repeat("n", lease.MaxNameLen)
 	for _, name := range []string{
@@ -97,7 +97,7 @@ func TestServer_Names(t *testing.T) {
 				everyByte += fmt.Sprintf("%%%02X", c)
 			}
 			inPath := []string{everyByte}
-			if !strings.ContainsAny(name, " ?#%\x00") { // the others cannot stand in a path
+			if !strings.ContainsAny(name, " ?#%\x00") { // these characters cannot appear unescaped in a path
 				inPath = append(inPath, name)
 			}
 			for _, path := range inPath {
@@ -122,16 +122,16 @@ func TestServer_Names(t *testing.T) {
 	} {
 		b := newFake()
 		if w := do(t, newServer(t, b), "GET", target, ""); w.Code != 200 {
-			t.Errorf("%s: got %d", target, w.Code)
+			t.Errorf("%s: got %d, want 200", target, w.Code)
 		}
 		if got := b.calls[0].([]any)[1]; got != name {
-			t.Errorf("%s: the backend was asked for %q, want %q", target, got, name)
+			t.Errorf("%s: the backend received the name %q, want %q", target, got, name)
 		}
 	}
 }
 
-// Every path answers a method that it does not have with 405 and the ones that
-// it has.
+// An unsupported method gets 405, with an Allow header that lists the supported methods of the
+// path.
 func TestServer_Methods(t *testing.T) {
 	s := newServerWithEveryRoute(t, newFake())
 	methods := make(map[string][]string) // by pattern
@@ -153,13 +153,14 @@ func TestServer_Methods(t *testing.T) {
 				t.Errorf("%s %s: got %d, Allow %q, want 405, %q", method, target, w.Code, w.Header().Get("Allow"), want)
 			}
 			if p := problemIn(t, w); p.Code != "method_not_allowed" {
-				t.Errorf("%s %s: code is %s", method, target, p.Code)
+				t.Errorf("%s %s: the code is %s, want method_not_allowed", method, target, p.Code)
 			}
 		}
 	}
 }
 
-// No path at all makes ServeMux answer by itself.
+// Every path is handled by our own code. ServeMux never responds by itself, for example with a
+// redirect.
 func FuzzPath(f *testing.F) {
 	for _, seed := range []string{"/v1/leases/a", "/v1/leases", "/v1/requests", "//", "/v1/leases/%2e%2e", "/v1/status/", "*", "/\xff", "/v1/leases/..;/"} {
 		f.Add(seed)
@@ -179,6 +180,6 @@ func FuzzPath(f *testing.F) {
 		if w.Code != 200 && w.Code != 400 && w.Code != 404 && w.Code != 405 {
 			t.Fatalf("%q: got %d, Location %q", path, w.Code, w.Header().Get("Location"))
 		}
-		checkPlace(t, w.Header())
+		checkNodeHeaders(t, w.Header())
 	})
 }

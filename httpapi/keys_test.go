@@ -23,14 +23,15 @@ import (
 	"leasehold/lease"
 )
 
-// keyring is a file of keys that a server follows.
+// keyring is a key file that a server watches, and the secrets of its keys.
 type keyring struct {
 	path    string
 	secrets map[string]string // by name
 }
 
-// askForKeys gives a server the keys reader, writer, which may write jobs/, and boss.
-func askForKeys(t *testing.T, s *Server) keyring {
+// requireKeys makes a server require API keys, and creates three: reader (read), writer (write to
+// jobs/) and boss (admin).
+func requireKeys(t *testing.T, s *Server) keyring {
 	t.Helper()
 	k := keyring{filepath.Join(t.TempDir(), "keys"), make(map[string]string)}
 	for _, line := range [][]string{{"reader", "read"}, {"writer", "write", "jobs/"}, {"boss", "admin"}} {
@@ -49,8 +50,8 @@ func askForKeys(t *testing.T, s *Server) keyring {
 	return k
 }
 
-// takeOut removes the line of a key.
-func (k keyring) takeOut(t *testing.T, name string) {
+// removeKey removes a key from the file.
+func (k keyring) removeKey(t *testing.T, name string) {
 	t.Helper()
 	text, err := os.ReadFile(k.path)
 	if err != nil {
@@ -67,8 +68,8 @@ func (k keyring) takeOut(t *testing.T, name string) {
 	}
 }
 
-// askAs sends a request with headers, which are pairs of a name and a value.
-func askAs(s *Server, method, target, body string, headers ...string) *httptest.ResponseRecorder {
+// doWithHeaders sends a request with headers, which are given as alternating names and values.
+func doWithHeaders(s *Server, method, target, body string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
@@ -76,7 +77,7 @@ func askAs(s *Server, method, target, body string, headers ...string) *httptest.
 	return recorded(s, r)
 }
 
-// writesTo has a body for each call that a key may make for some names only.
+// writesTo has a body for each route on which a key's prefix restricts the names.
 var writesTo = map[string]string{
 	"POST /v1/acquire":         `{"name":"NAME","holder":"h","ttl_ms":10000}`,
 	"POST /v1/renew":           `{"name":"NAME","holder":"h","token":12}`,
@@ -86,14 +87,14 @@ var writesTo = map[string]string{
 	"PUT /v1/registers/{name}": `{"value":"v"}`,
 }
 
-// Every route, asked without a key and with one of each role, for a name that the key may
-// write to and for another.
+// Every route enforces its role. Each is requested without a key, with an unknown key and with a
+// key of each role, and with names inside and outside the writer's prefix.
 func TestServer_Keys_EveryRoute(t *testing.T) {
 	b := newFake()
 	b.reg = &lease.Register{Name: "jobs/a"}
 	b.outcome.Result.Register, b.outcome.Result.Ended = b.reg, fakeEnded
 	s := newServerWithEveryRoute(t, b)
-	k := askForKeys(t, s)
+	k := requireKeys(t, s)
 	for _, rt := range routes {
 		body, known := writesTo[keyOf(rt)]
 		if rt.role == keys.Write && !known {
@@ -101,12 +102,12 @@ func TestServer_Keys_EveryRoute(t *testing.T) {
 		}
 		method := rt.method
 		if method == "GET" {
-			method = "HEAD" // of a stream, the headers only
+			method = "HEAD" // so that streams end after their headers
 		}
 		for _, c := range []struct {
 			key, name string
-			most      keys.Role // that is let in
-			status    int       // of the others
+			most      keys.Role // the highest role of the routes that are allowed
+			status    int       // the status of the other routes
 		}{
 			{"", "jobs/a", keys.Public, 401},
 			{"stranger.K3", "jobs/a", keys.Public, 401},
@@ -116,25 +117,25 @@ func TestServer_Keys_EveryRoute(t *testing.T) {
 			{k.secrets["boss"], "other/a", keys.Admin, 0},
 		} {
 			target := strings.NewReplacer("{name...}", c.name, "{request_id...}", "r1", "{id...}", "f1", "{$}", "").Replace(rt.pattern)
-			w := askAs(s, method, target, strings.ReplaceAll(body, "NAME", c.name), wire.KeyHeader, c.key)
+			w := doWithHeaders(s, method, target, strings.ReplaceAll(body, "NAME", c.name), wire.KeyHeader, c.key)
 			status := w.Code
-			var batch wire.Batch // which answers each call for itself
+			var batch wire.Batch // a batch has a separate status for each call
 			if json.Unmarshal(w.Body.Bytes(), &batch) == nil && len(batch.Results) == 1 && batch.Results[0].Problem != nil {
 				status = batch.Results[0].Problem.Status
 			}
 			refused, want := status == 401 || status == 403, rt.role > c.most
 			if refused != want || refused && status != c.status {
-				t.Errorf("%s with the key %q for %s: got %d %s, refused must be %v", keyOf(rt), c.key, c.name, w.Code, w.Body, want)
+				t.Errorf("%s with the key %q for %s: got %d %s, want refused: %v", keyOf(rt), c.key, c.name, w.Code, w.Body, want)
 			}
 		}
 	}
 }
 
-// A key comes in either header. Who is refused is told what to do.
+// A key can be sent in X-Leasehold-Key or as a bearer token. A refusal explains what to do.
 func TestServer_Keys_Headers(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
-	k := askForKeys(t, s)
+	k := requireKeys(t, s)
 	for _, c := range []struct {
 		target, header, value string
 		status                int
@@ -150,18 +151,18 @@ func TestServer_Keys_Headers(t *testing.T) {
 		{"/v1/acquire", wire.KeyHeader, k.secrets["reader"], 403, "key reader has the permission \"read\", but this endpoint needs the role write"},
 		{"/v1/revoke", wire.KeyHeader, k.secrets["writer"], 403, "key writer has the permission \"write jobs/\", but this endpoint needs the role admin"},
 	} {
-		w := askAs(s, "POST", c.target, `{"name":"jobs/a","holder":"h","ttl_ms":10000}`, c.header, c.value)
+		w := doWithHeaders(s, "POST", c.target, `{"name":"jobs/a","holder":"h","ttl_ms":10000}`, c.header, c.value)
 		if w.Code != c.status || c.says != "" && !strings.Contains(problemIn(t, w).Detail, c.says) {
 			t.Errorf("%s with %s %q: got %d %s, want %d %q", c.target, c.header, c.value, w.Code, w.Body, c.status, c.says)
 		}
 	}
 }
 
-// A key that is taken out of the file ends what goes on with it: the wait for a lease, and
-// the stream of events.
-func TestServer_Keys_TakenOut(t *testing.T) {
+// Removing a key from the file ends the requests that use it: a waiting acquire and an event
+// stream.
+func TestServer_Keys_RemovedKeyEndsItsRequests(t *testing.T) {
 	streaming(t, func(t *testing.T, b *eventBackend, s *Server, l *pipeListener) {
-		k := askForKeys(t, s)
+		k := requireKeys(t, s)
 		defer s.keys.Close()
 		b.before = func(ctx context.Context) { <-ctx.Done() }
 		b.err = context.Canceled
@@ -170,39 +171,39 @@ func TestServer_Keys_TakenOut(t *testing.T) {
 		defer waiter.Close()
 		send(waiter, fmt.Sprintf("POST /v1/acquire HTTP/1.1\r\nHost: h1\r\n%s: %s\r\nContent-Length: %d\r\n\r\n%s", wire.KeyHeader, k.secrets["writer"], len(waitBody), waitBody))
 		synctest.Wait()
-		k.takeOut(t, "writer")
+		k.removeKey(t, "writer")
 		begun := time.Now()
 		resp, body := receive(t, waiter)
 		if resp.StatusCode != 401 || !strings.Contains(body, "key was removed") {
-			t.Errorf("who waits was told %d %s", resp.StatusCode, body)
+			t.Errorf("the waiting acquire got %d %s, want 401 because the key was removed", resp.StatusCode, body)
 		}
 		if text, err := s.meter.Text(b.Gauges(), 0); err != nil || strings.Contains(text, `leasehold_request_seconds_count{call="acquire"}`) {
-			t.Errorf("the wait was taken for a slow answer (%v)", err)
+			t.Errorf("the wait was counted in leasehold_request_seconds, or the metrics failed: %v", err)
 		}
 		if _, err := io.Copy(io.Discard, stream.resp.Body); err != nil {
 			t.Error(err)
 		}
 		if took := time.Since(begun); took > 2*time.Second {
-			t.Errorf("the key was good for %v more", took)
+			t.Errorf("the key worked for another %v, want at most 2s", took)
 		}
 	})
 }
 
-// A revoke brings the name of its key to the log, and to the former holder. The log of the
-// node has a line of each admin call, and of no other.
-func TestServer_Keys_WhoDidIt(t *testing.T) {
+// The name of the key that revoked a lease is stored in the Raft log and reported to the former
+// holder. The node logs each admin call, and no other call.
+func TestServer_Keys_RecordWhoRevoked(t *testing.T) {
 	var log bytes.Buffer
 	b := newFake()
 	b.outcome.Result.Ended = fakeEnded
 	s := newServer(t, b)
 	s.log = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Trace})
-	k := askForKeys(t, s)
+	k := requireKeys(t, s)
 	const body = `{"name":"jobs/a","token":12,"reason":"it hangs"}`
-	if w := askAs(s, "POST", "/v1/revoke", body, wire.KeyHeader, k.secrets["boss"]); w.Code != 200 {
-		t.Fatalf("got %d %s", w.Code, w.Body)
+	if w := doWithHeaders(s, "POST", "/v1/revoke", body, wire.KeyHeader, k.secrets["boss"]); w.Code != 200 {
+		t.Fatalf("revoke: got %d %s, want 200", w.Code, w.Body)
 	}
 	if got, want := b.calls[0], (lease.Revoke{Name: "jobs/a", Token: 12, Reason: "it hangs", By: "boss"}); got != want {
-		t.Errorf("the backend was asked %+v, want %+v", got, want)
+		t.Errorf("the backend received %+v, want %+v", got, want)
 	}
 	const line = `admin: call=revoke key=boss from=192.0.2.1 name=jobs/a token=12 reason="it hangs" index=20`
 	if !strings.Contains(log.String(), line) {
@@ -213,20 +214,21 @@ func TestServer_Keys_WhoDidIt(t *testing.T) {
 	revoked := &lease.Ended{Name: "jobs/a", Token: 12, Holder: "h", How: lease.Revoked, Reason: lease.SignedReason("it hangs", "boss"), Index: 20}
 	e := refusal(revoked, nil, lease.Event{Cause: lease.ErrLost, Token: 12, Other: 20})
 	e.Last, b.err = revoked, e
-	p := problemIn(t, askAs(s, "POST", "/v1/renew", `{"name":"jobs/a","holder":"h","token":12}`, wire.KeyHeader, k.secrets["writer"]))
+	p := problemIn(t, doWithHeaders(s, "POST", "/v1/renew", `{"name":"jobs/a","holder":"h","token":12}`, wire.KeyHeader, k.secrets["writer"]))
 	if p.Code != "lease_lost" || p.By != "boss" || p.Lease.Last.By != "boss" || p.Lease.Last.Reason != "it hangs" || !strings.Contains(p.Detail, "it hangs (by boss)") {
-		t.Errorf("the former holder was told %+v", p)
+		t.Errorf("the former holder got %+v, want lease_lost with the reason and the name boss", p)
 	}
 	b.err = &cluster.NotLeader{Leader: cluster.Peer{ID: "n2", Address: "h2:2"}}
-	askAs(s, "POST", "/v1/revoke", body, wire.KeyHeader, k.secrets["boss"])
+	doWithHeaders(s, "POST", "/v1/revoke", body, wire.KeyHeader, k.secrets["boss"])
 	if log.Len() > 0 {
-		t.Errorf("a renewal and a redirect are in the log: %s", &log)
+		t.Errorf("a renewal or a redirect was logged: %s", &log)
 	}
 }
 
-// Without keys a browser is let in under the names of the nodes only: a foreign page may
-// have its own name pointed here.
-func TestServer_ForeignName(t *testing.T) {
+// Without API keys, a browser request is accepted only if its Host is an IP address, localhost or a
+// node's name. This prevents DNS rebinding, in which a foreign site points its own name at the
+// node.
+func TestServer_RejectsBrowsersWithForeignHost(t *testing.T) {
 	b := newFake()
 	b.members.Members = []cluster.MemberStatus{{Member: cluster.Member{Peer: cluster.Peer{ID: "n2", Address: "n2.example:8001"}}}}
 	s := newServer(t, b)
@@ -256,8 +258,8 @@ func TestServer_ForeignName(t *testing.T) {
 			t.Errorf("a read of %s with %s: %s: got %d %s, want %d", c.host, c.header, c.value, w.Code, w.Body, c.status)
 		}
 	}
-	askForKeys(t, s)
-	if w := askAs(s, http.MethodPost, "http://lease.example/v1/acquire", acquireBody, "Origin", "http://lease.example"); w.Code != 401 {
+	requireKeys(t, s)
+	if w := doWithHeaders(s, http.MethodPost, "http://lease.example/v1/acquire", acquireBody, "Origin", "http://lease.example"); w.Code != 401 {
 		t.Errorf("with keys, under another name: got %d %s, want 401", w.Code, w.Body)
 	}
 }

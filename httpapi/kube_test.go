@@ -11,8 +11,9 @@ import (
 	"leasehold/lease"
 )
 
-// A program that is cut off resumes its watch from the version that it got last, and misses
-// nothing: also if the Lease was renewed before its grant was sent, or one entry did two things.
+// A disconnected client resumes its watch from the last resourceVersion that it received, so the
+// versions must let it miss nothing. This holds even if a lease was renewed before its grant was
+// sent, or if one entry both released and granted a lease.
 func TestKube_Watch_Versions(t *testing.T) {
 	streaming(t, func(t *testing.T, b *eventBackend, s *Server, _ *pipeListener) {
 		b.apply(lease.Lead{Node: "n1"})

@@ -18,8 +18,8 @@ import (
 	"leasehold/lease"
 )
 
-// A list of renewals is read as it is written, and each part is answered for
-// itself, in its place.
+// A renew-many reaches the backend unchanged, and each renewal has its own result at the same
+// position.
 func TestServer_RenewMany(t *testing.T) {
 	b := newFake()
 	refused := refusal(fakeEnded, nil, lease.Event{Cause: lease.ErrLost, Token: 9, Other: 11})
@@ -31,12 +31,12 @@ func TestServer_RenewMany(t *testing.T) {
 			`"term":3,"index":20}`, "20")
 	want := lease.RenewMany{Holder: "h", Renewals: []lease.Renewal{{Name: "jobs/a", Token: 12}, {Name: "jobs/b", Token: 9}}}
 	if len(b.calls) != 1 || !reflect.DeepEqual(b.calls[0], want) {
-		t.Errorf("the backend was asked %+v, want %+v", b.calls, want)
+		t.Errorf("the backend received %+v, want %+v", b.calls, want)
 	}
 }
 
-// A revoke names the entry that ended the grant, which for a repeated one is not
-// its own.
+// The response to a revoke has the index of the entry that ended the grant. For a repeated revoke,
+// that is the entry of the first revoke.
 func TestServer_Revoke(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
@@ -47,12 +47,12 @@ func TestServer_Revoke(t *testing.T) {
 	checkResponse(t, s, "POST", "/v1/revoke?via=n2", body, `{"name":"jobs/a","token":12,"index":18,"already":true}`, "20")
 	cmd := lease.Revoke{Name: "jobs/a", Token: 12, Reason: "stuck since noon"}
 	if want := []any{cmd, cmd}; !reflect.DeepEqual(b.calls, want) {
-		t.Errorf("the backend was asked %+v, want %+v", b.calls, want)
+		t.Errorf("the backend received %+v, want %+v", b.calls, want)
 	}
 }
 
-// An operator whose revoke came too late is told who holds the lease now; the
-// former holder is told of the operator's reason.
+// A revoke that comes too late reports who holds the lease now. The former holder of a revoked
+// lease receives the operator's reason.
 func TestServer_Revoke_Explains(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
@@ -60,7 +60,7 @@ func TestServer_Revoke_Explains(t *testing.T) {
 	p := problemIn(t, do(t, s, "POST", "/v1/revoke", `{"name":"jobs/a","token":9,"reason":"r"}`))
 	if p.Status != 410 || p.Code != "lease_lost" || p.Lease == nil || p.Lease.Token != 12 ||
 		!strings.Contains(p.Detail, "no such grant") || !strings.Contains(p.Detail, "nothing was revoked") || strings.Contains(p.Detail, "acquire") {
-		t.Errorf("got %+v", p)
+		t.Errorf("a late revoke: got %+v, want 410 with the current lease and no advice to acquire", p)
 	}
 	revoked := &lease.Ended{Name: "jobs/a", Token: 12, Holder: "h", How: lease.Revoked, Reason: "stuck since noon", Index: 18}
 	e := refusal(revoked, nil, lease.Event{Cause: lease.ErrLost, Token: 12, Other: 18})
@@ -72,16 +72,16 @@ func TestServer_Revoke_Explains(t *testing.T) {
 		p := problemIn(t, do(t, s, "POST", call, body))
 		if p.Status != 410 || p.Code != "lease_lost" || p.How != "revoked" || p.Index != 18 || p.Token != 12 ||
 			!strings.Contains(p.Detail, "an operator revoked it at index 18: stuck since noon") {
-			t.Errorf("%s: got %+v", call, p)
+			t.Errorf("%s: got %+v, want 410 with the operator's reason", call, p)
 		}
 		if last := p.Lease.Last; last == nil || last.How != "revoked" || last.Reason != "stuck since noon" {
-			t.Errorf("%s: the last grant is %+v", call, last)
+			t.Errorf("%s: the last grant is %+v, want it revoked with the reason", call, last)
 		}
 	}
 }
 
-// A lease that is cooling has no grant to show, but since when and for how long
-// it is closed, and who waits. A grant shows the lock delay that will follow it.
+// A cooling lease has no grant, but shows the start and length of its lock delay and the number of
+// waiters. A held lease shows the lock delay of its grant.
 func TestServer_CoolingLease(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
@@ -93,10 +93,10 @@ func TestServer_CoolingLease(t *testing.T) {
 	}
 	const head, tail = `{"name":"jobs/a","state":"cooling","lock_delay_ms":5000,"cooling_since":18,`, `"renewals":0,"waiters":2,`
 	const last = `"last":{"token":12,"holder":"h","how":"revoked","reason":"stuck","index":18,"at":"2023-11-14T22:13:20.123Z","why":"an operator revoked it at index 18: stuck"}`
-	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", head+`"remaining_ms":2501,`+tail+last+place+`}`, "30") // rounded up: it is waited for
+	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", head+`"remaining_ms":2501,`+tail+last+place+`}`, "30") // rounded up, because clients wait this long
 	b.view.Remaining = -1
 	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", head+tail+last+place+`}`, "30")
-	b.view.Last = nil // more grants have ended since than are remembered
+	b.view.Last = nil // the ended grant has been evicted from the ring
 	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", head+tail+
 		`"last":{"token":12,"holder":"","how":"","index":18,"at":"2023-11-14T22:13:20.123Z","why":"the grant expired or was revoked at index 18; the details are no longer kept"}`+place+`}`, "30")
 
@@ -104,11 +104,12 @@ func TestServer_CoolingLease(t *testing.T) {
 	g.LockDelay = 3 * time.Second
 	b.view = cluster.LeaseView{Name: "jobs/a", Lease: &lease.Lease{Name: "jobs/a", Grant: &g, Waiters: 7}, Remaining: -1}
 	if got := do(t, s, "GET", "/v1/leases/jobs/a", "").Body.String(); !strings.Contains(got, `"ttl_ms":10000,"lock_delay_ms":3000,`) || !strings.Contains(got, `"waiters":7`) {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want the lock delay and 7 waiters", got)
 	}
 }
 
-// A request that waits shows its place, and one that ended by a revoke the reason.
+// A queued request shows the index at which it was queued. A request whose grant was revoked shows
+// the reason.
 func TestServer_Requests_QueuedAndRevoked(t *testing.T) {
 	b := newFake()
 	b.views = []cluster.RequestView{
@@ -160,8 +161,8 @@ func TestUnrenewedSince_HoldsAgainstEveryKindOfRenewal(t *testing.T) {
 				late <- recorded(s, conditional("POST", "/v1/renew", body, fmt.Sprint(token)))
 			}()
 			time.Sleep(time.Second / 2)
-			if w := askPage(s, other.method, other.target, fmt.Sprintf(other.body, token)); w.Code != 200 {
-				t.Errorf("%s: got %d %s", other.target, w.Code, w.Body)
+			if w := doUnchecked(s, other.method, other.target, fmt.Sprintf(other.body, token)); w.Code != 200 {
+				t.Errorf("%s: got %d %s, want 200", other.target, w.Code, w.Body)
 			}
 			if w := <-late; w.Code != 412 || !strings.Contains(w.Body.String(), fmt.Sprintf(`"index":%d`, token+1)) {
 				t.Errorf("after %s: got %d %s, want 412 with index %d", other.target, w.Code, w.Body, token+1)
@@ -179,7 +180,7 @@ func TestUnrenewedSince_IsNeverIgnored(t *testing.T) {
 		cancel() // a stream that is not refused would never end
 		w := httptest.NewRecorder()
 		if s.ServeHTTP(w, r.WithContext(ctx)); w.Code != 400 || !strings.Contains(w.Body.String(), decode.UnrenewedHeader) {
-			t.Errorf("%s %s with %q: got %d %.200s", r.Method, r.URL, r.Header[decode.UnrenewedHeader], w.Code, w.Body)
+			t.Errorf("%s %s with %q: got %d %.200s, want a 400 that names the header", r.Method, r.URL, r.Header[decode.UnrenewedHeader], w.Code, w.Body)
 		}
 	}
 	for _, rt := range slices.Concat(routes, kubeRoutes()) {

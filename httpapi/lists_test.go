@@ -16,7 +16,8 @@ import (
 	"leasehold/lease"
 )
 
-// withLargeLeases serves a node with so many leases, each of whose values takes 8 KiB as JSON.
+// withLargeLeases returns a server for a node with count leases, each with a value that takes 8 KiB
+// as JSON.
 func withLargeLeases(t *testing.T, count int) *Server {
 	node := clustertest.New(t, 1, clustertest.Options{}).Leader()
 	for i := range count {
@@ -44,7 +45,7 @@ func TestLists_LargeItemsAreCompleteAndSentInPieces(t *testing.T) {
 		const count = 150
 		s := withLargeLeases(t, count)
 		if page := getInPieces[wire.Leases](t, s, "/v1/leases?limit=149"); len(page.Leases) != count-1 || page.Next != "l0148" {
-			t.Errorf("got %d leases, and the next page is after %q", len(page.Leases), page.Next)
+			t.Errorf("got %d leases with the next page after %q, want 149 and l0148", len(page.Leases), page.Next)
 		}
 		for _, limit := range []int{1, logStep, logStep + 1, 2 * logStep, 1000} {
 			page := getInPieces[wire.Log](t, s, fmt.Sprint("/v1/log?from=1&limit=", limit))
@@ -71,7 +72,8 @@ func (w *largestWrite) Write(p []byte) (int, error) {
 	return w.ResponseRecorder.Write(p)
 }
 
-// The response has no pages, and a partial list would mean that a request had no effect.
+// This response is not paginated, and a client would take a partial list to mean that a request had
+// no effect.
 func TestRequests_LongListIsCompleteAndSentInPieces(t *testing.T) {
 	b := newFake()
 	for i := range 3000 {

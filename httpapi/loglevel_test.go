@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// A level holds for its time and no longer, for all loggers of the node. A later call
-// takes the place of an earlier one, and what comes back is the level of the start.
+// A log level applies to all loggers of the node for the requested time. A later request replaces
+// an earlier one, and afterwards the node returns to its original level.
 func TestServer_LogLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, newFake())

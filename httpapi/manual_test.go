@@ -13,7 +13,7 @@ import (
 var manualMode = clustertest.Options{Lab: true, Configure: func(cfg *cluster.Config) { cfg.Trace, cfg.Manual = true, true }}
 
 // playManual collects every response of the routes of manual mode.
-func playManual(t *testing.T) []answered {
+func playManual(t *testing.T) []recordedResponse {
 	const timeout, compact = "POST " + timeoutPath, "POST " + compactPath
 	c := clustertest.New(t, 1, manualMode)
 	node := c.Node("n1")
@@ -22,26 +22,26 @@ func playManual(t *testing.T) []answered {
 		"automatic": newServer(t, node),
 	}}
 	c.Until("Raft has started", func() bool { return node.Status().Waiting == "" && node.Status().Term > 0 })
-	x.say("n1", compact, "", 409)
-	x.say("n1", timeout, "", 200)
+	x.expect("n1", compact, "", 409)
+	x.expect("n1", timeout, "", 200)
 	c.Leader()
-	x.say("n1", timeout, "", 409)
-	x.say("n1", compact, "", 200)
-	x.say("n1", "POST /v1/faults", `{"fault":"entry_limit","index":3,"duration_ms":1000}`, 200)
-	x.say("n1", "GET /v1/status", "", 200)
+	x.expect("n1", timeout, "", 409)
+	x.expect("n1", compact, "", 200)
+	x.expect("n1", "POST /v1/faults", `{"fault":"entry_limit","index":3,"duration_ms":1000}`, 200)
+	x.expect("n1", "GET /v1/status", "", 200)
 
 	c.Stop("n1")
 	for _, call := range []string{timeout, compact} {
-		x.say("n1", call, "", 503)
-		x.say("automatic", call, "", 404)
-		x.say("n1", call, "{}", 400)
-		x.say("n1", call, strings.Repeat(" ", maxBody+1), 413)
+		x.expect("n1", call, "", 503)
+		x.expect("automatic", call, "", 404)
+		x.expect("n1", call, "{}", 400)
+		x.expect("n1", call, strings.Repeat(" ", maxBody+1), 413)
 		r := request(call, "")
 		r.Header.Set("Origin", "http://other.example")
-		x.ask(x.servers["n1"], r)
+		x.record(x.servers["n1"], r)
 		r = request(call, " ")
 		r.Body = io.NopCloser(failingReader{os.ErrDeadlineExceeded})
-		x.ask(x.servers["n1"], r)
+		x.record(x.servers["n1"], r)
 	}
 	return x.answers
 }

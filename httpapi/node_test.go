@@ -18,8 +18,8 @@ import (
 	"leasehold/lease"
 )
 
-// A node serves those who ask its own cluster, or none in particular, and does nothing for
-// the others. Every answer names the cluster.
+// A node serves requests that name its own cluster or no cluster, and rejects all others. Every
+// response names the node's cluster.
 func TestServer_OtherCluster(t *testing.T) {
 	for _, tc := range []struct {
 		own, asked string
@@ -28,7 +28,7 @@ func TestServer_OtherCluster(t *testing.T) {
 		{"c1", "", 200},
 		{"c1", "c1", 200},
 		{"c1", "c2", 421},
-		{"", "c2", 200}, // it has none yet, and its backend refuses what needs one
+		{"", "c2", 200}, // a node without a cluster ID leaves the decision to its backend
 	} {
 		b := newFake()
 		b.members = cluster.Members{ClusterID: tc.own, LifeID: strings.ToUpper(tc.own)}
@@ -36,22 +36,22 @@ func TestServer_OtherCluster(t *testing.T) {
 		r.Header.Set(clusterHeader, tc.asked)
 		w := recorded(newServer(t, b), r)
 		if w.Code != tc.status || w.Header().Get(clusterHeader) != tc.own || (len(b.calls) == 0) != (tc.status == 421) {
-			t.Errorf("%+v: got %d of cluster %q, the backend was asked %d times", tc, w.Code, w.Header().Get(clusterHeader), len(b.calls))
+			t.Errorf("%+v: got %d from cluster %q, with %d backend calls", tc, w.Code, w.Header().Get(clusterHeader), len(b.calls))
 		}
 		if got := w.Header().Get(lifeHeader); got != b.members.LifeID {
-			t.Errorf("%+v: the response names the life %q", tc, got)
+			t.Errorf("%+v: the response has the life ID %q, want %q", tc, got, b.members.LifeID)
 		}
 		if tc.status == 421 {
 			if p := problemIn(t, w); p.Code != "other_cluster" || !strings.Contains(p.Detail, "cluster c1") || !strings.Contains(p.Detail, "cluster c2") {
-				t.Errorf("%+v: got %+v", tc, p)
+				t.Errorf("%+v: got %+v, want other_cluster with both IDs", tc, p)
 			}
 		}
 	}
 }
 
-// askPage sends a request that openapi.yaml says nothing about: the page and its browser are
-// the only ones to ask so.
-func askPage(s *Server, method, target, body string, headers ...string) *httptest.ResponseRecorder {
+// doUnchecked sends a request without checking the response against openapi.yaml, which does not
+// describe the web UI or the Kubernetes routes.
+func doUnchecked(s *Server, method, target, body string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
@@ -61,50 +61,52 @@ func askPage(s *Server, method, target, body string, headers ...string) *httptes
 	return w
 }
 
-// Browsers get the page, with all that it names; terminals and programs get the list of calls.
+// At /, a browser gets the web UI, and every file that the UI refers to is served. Other clients
+// get a plain-text list of routes.
 func TestServer_Page(t *testing.T) {
 	s := newServer(t, newFake())
 	for _, accept := range []string{"", "*/*", "application/json"} {
-		w := askPage(s, http.MethodGet, "/", "", "Accept", accept)
+		w := doUnchecked(s, http.MethodGet, "/", "", "Accept", accept)
 		if got := w.Header().Get("Content-Type"); got != "text/plain; charset=utf-8" || !strings.Contains(w.Body.String(), "/v1/acquire") {
-			t.Errorf("Accept: %s: got %s %.80s", accept, got, w.Body)
+			t.Errorf("Accept: %s: got %s %.80s, want the list of routes as plain text", accept, got, w.Body)
 		}
 	}
-	w := askPage(s, http.MethodGet, "/", "", "Accept", "text/html,application/xhtml+xml,*/*;q=0.8")
+	w := doUnchecked(s, http.MethodGet, "/", "", "Accept", "text/html,application/xhtml+xml,*/*;q=0.8")
 	if got := w.Header().Get("Content-Type"); got != "text/html; charset=utf-8" {
-		t.Fatalf("a browser gets %s", got)
+		t.Fatalf("a browser got %s, want HTML", got)
 	}
 	if got := w.Header().Get("Content-Security-Policy"); got != "frame-ancestors 'none'" {
 		t.Errorf("other sites may frame the page: its policy header is %q", got)
 	}
 	parts := regexp.MustCompile(`(?:src|href)="([^":]+)"`).FindAllStringSubmatch(w.Body.String(), -1)
 	if len(parts) < 3 {
-		t.Errorf("the page names %d parts, want style sheets and a script", len(parts))
+		t.Errorf("the page refers to %d files, want style sheets and a script", len(parts))
 	}
 	for _, part := range parts {
 		if strings.HasPrefix(part[1], "/") {
 			t.Errorf("%s is an absolute path, which fails under a path prefix", part[1])
 		}
-		if w := askPage(s, http.MethodGet, "/"+part[1], ""); w.Code != 200 || w.Header().Get("Content-Type") == "" {
-			t.Errorf("%s: got %d %s", part[1], w.Code, w.Header().Get("Content-Type"))
+		if w := doUnchecked(s, http.MethodGet, "/"+part[1], ""); w.Code != 200 || w.Header().Get("Content-Type") == "" {
+			t.Errorf("%s: got %d %s, want 200 with a content type", part[1], w.Code, w.Header().Get("Content-Type"))
 		}
 	}
 }
 
 func TestServer_WebServesOnlyTheFilesOfTheUI(t *testing.T) {
 	s := newServer(t, newFake())
-	if w := askPage(s, http.MethodGet, "/web/model/history.mjs", ""); w.Code != http.StatusOK {
-		t.Errorf("a module in a subdirectory: got status %d", w.Code)
+	if w := doUnchecked(s, http.MethodGet, "/web/model/history.mjs", ""); w.Code != http.StatusOK {
+		t.Errorf("a module in a subdirectory: got status %d, want 200", w.Code)
 	}
 	for _, path := range []string{"/web", "/web/", "/web/model", "/web/model/", "/web/main.mjs/", "/web/web.go", "/web/package.json"} {
-		w := askPage(s, http.MethodGet, path, "", "Accept", "text/html")
+		w := doUnchecked(s, http.MethodGet, path, "", "Accept", "text/html")
 		if w.Code != http.StatusNotFound || w.Header().Get("Location") != "" || !strings.Contains(w.Body.String(), `"not_found"`) {
 			t.Errorf("GET %s: got %d %s, want the problem not_found", path, w.Code, w.Body)
 		}
 	}
 }
 
-// The page of one member may ask the others, also for writes and with a key. No other may.
+// CORS allows the web UI of any member to send requests to this node, including writes. All other
+// origins are rejected.
 func TestServer_PageOfAnotherMember(t *testing.T) {
 	b := newFake()
 	b.members.Members = []cluster.MemberStatus{
@@ -113,18 +115,18 @@ func TestServer_PageOfAnotherMember(t *testing.T) {
 	}
 	s := newServer(t, b)
 	ask := func(method, origin string) *httptest.ResponseRecorder {
-		return askPage(s, method, "http://127.0.0.1:1/v1/acquire", acquireBody, "Origin", origin, "Access-Control-Request-Method", "POST")
+		return doUnchecked(s, method, "http://127.0.0.1:1/v1/acquire", acquireBody, "Origin", origin, "Access-Control-Request-Method", "POST")
 	}
 	for origin, allowed := range map[string]bool{
 		"http://n2.example:8001": true, "http://n3.example": true,
 		"http://n2.example": false, "http://n2.example:8002": false, "https://n2.example:8001": false,
 		"http://evil.example": false, "http://n2.example:8001.evil.example": false, "null": false,
 	} {
-		want, question, status := "", 405, 403
+		want, preflight, status := "", 405, 403
 		if allowed {
-			want, question, status = origin, 204, 200
+			want, preflight, status = origin, 204, 200
 		}
-		for method, code := range map[string]int{http.MethodOptions: question, http.MethodPost: status} {
+		for method, code := range map[string]int{http.MethodOptions: preflight, http.MethodPost: status} {
 			w := ask(method, origin)
 			if got := w.Header().Get("Access-Control-Allow-Origin"); w.Code != code || got != want {
 				t.Errorf("%s from %s: got %d, allowed %q; want %d, %q", method, origin, w.Code, got, code, want)
@@ -133,8 +135,9 @@ func TestServer_PageOfAnotherMember(t *testing.T) {
 	}
 }
 
-// The page of a first member may ask a node that knows no members yet, and no longer once it was removed.
-func TestServer_PageOfFounder(t *testing.T) {
+// CORS allows the origin of an initial member while the node knows no members yet, but not after
+// that member has been removed.
+func TestServer_PageOfInitialMember(t *testing.T) {
 	const founder = "http://n2.example:8001"
 	others := []cluster.MemberStatus{{Member: cluster.Member{Peer: cluster.Peer{ID: "n3", Address: "n3.example:8001"}}}}
 	for _, c := range []struct {
@@ -149,7 +152,7 @@ func TestServer_PageOfFounder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := askPage(s, http.MethodGet, "http://127.0.0.1:1/v1/status", "", "Origin", c.origin)
+		w := doUnchecked(s, http.MethodGet, "http://127.0.0.1:1/v1/status", "", "Origin", c.origin)
 		if got := w.Header().Get("Access-Control-Allow-Origin"); got != c.want {
 			t.Errorf("from %s, with %d members: got %q allowed, want %q", c.origin, len(c.members), got, c.want)
 		}
@@ -161,8 +164,9 @@ func (b *eventBackend) Backup(context.Context, cluster.Consistency) (*lease.Snap
 	return b.machine.State(), nil
 }
 
-// A backup takes as long as its reader needs, who may rest for a while. One who has given up
-// is cut off, and cannot take what has come for all of it.
+// A backup may take as long as its reader needs, including pauses. A reader that pauses for longer
+// than writeTimeout is disconnected and gets an error, so it cannot mistake the partial backup for
+// a complete one.
 func TestSnapshot_SlowReader(t *testing.T) {
 	for _, tt := range []struct {
 		rest time.Duration
@@ -193,7 +197,7 @@ func TestSnapshot_SlowReader(t *testing.T) {
 				_, err = io.Copy(io.Discard, resp.Body)
 			}
 			if !errors.Is(err, tt.want) {
-				t.Errorf("a reader who rests for %v: %v, want %v", tt.rest, err, tt.want)
+				t.Errorf("a reader that pauses for %v: got %v, want %v", tt.rest, err, tt.want)
 			}
 		})
 	}

@@ -16,40 +16,38 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// document is the description of the API, taken apart so that answers can be
-// judged by it.
+// document is openapi.yaml, parsed so that responses can be checked against it.
 type document struct {
-	tree       map[string]any // of JSON, with numbers as they are written
+	tree       map[string]any // the document as JSON, with numbers as json.Number
 	operations map[string]*operation
-	// elsewhere are the replies to what is no operation, by status.
+	// elsewhere has the replies to requests that match no operation, by status.
 	elsewhere  map[int]*reply
 	anyProblem *reply
 	compiler   *jsonschema.Compiler
-	compiled   map[string]*jsonschema.Schema // by where they stand
+	compiled   map[string]*jsonschema.Schema // by JSON pointer
 }
 
 // operation is one method of one path.
 type operation struct {
 	method, path string
-	role         string                    // that a key needs
+	role         string                    // the role that a key needs
 	parameters   map[string]map[string]any // their schemas, by "in name"
-	required     []string                  // parameters
+	required     []string                  // names of the required parameters
 	body         *jsonschema.Schema        // nil if it takes none
 	replies      map[int]*reply
 }
 
-// reply is what one status of an operation comes with.
+// reply describes the response of an operation for one status.
 type reply struct {
 	media    string
 	headers  map[string]*jsonschema.Schema
 	schema   *jsonschema.Schema
-	codes    []string // of a problem
+	codes    []string // the possible codes, if the response is a problem
 	events   map[string]*jsonschema.Schema
 	examples map[string]any
 }
 
-// theDocument is the description that is embedded. It is made once and then only
-// read.
+// theDocument returns the embedded openapi.yaml, which is parsed only once.
 var theDocument = sync.OnceValues(func() (*document, error) { return newDocument(openAPISpec) })
 
 func described(t testing.TB) *document {
@@ -61,7 +59,7 @@ func described(t testing.TB) *document {
 	return d
 }
 
-// where the description is for the compiler of schemas.
+// documentURL is the URL under which the schema compiler knows the document.
 const documentURL = "mem:///openapi.json"
 
 func newDocument(source string) (*document, error) {
@@ -103,8 +101,8 @@ func newDocument(source string) (*document, error) {
 	return d, nil
 }
 
-// strict is the description for this test: an answer may have no field that is
-// not described. Clients are told to expect more.
+// strict parses the document and forbids undescribed fields in every object. The published document
+// allows them, because clients must expect new fields.
 func strict(text []byte) any {
 	tree := parsed(text)
 	schemas := tree["components"].(map[string]any)["schemas"].(map[string]any)
@@ -125,7 +123,7 @@ func parsed(text []byte) map[string]any {
 	return object
 }
 
-// node is the object at a path, nil if there is none.
+// node returns the object at a path, or nil if there is none.
 func (d *document) node(path ...string) map[string]any {
 	object := d.tree
 	for _, key := range path {
@@ -134,7 +132,8 @@ func (d *document) node(path ...string) map[string]any {
 	return object
 }
 
-// follow leads to what a reference means, and gives the path of it.
+// follow returns the object at a path. If that object is a $ref, follow returns the target's name,
+// the target and its path instead.
 func (d *document) follow(path ...string) (string, map[string]any, []string) {
 	object := d.node(path...)
 	if ref, ok := object["$ref"].(string); ok && len(object) == 1 {
@@ -144,8 +143,8 @@ func (d *document) follow(path ...string) (string, map[string]any, []string) {
 	return "", object, path
 }
 
-// resolved is a schema with what it refers to; what stands beside the reference
-// counts for more.
+// resolved returns a schema merged with the target of its $ref. Keywords beside the $ref take
+// precedence.
 func (d *document) resolved(schema map[string]any) map[string]any {
 	ref, ok := schema["$ref"].(string)
 	if !ok {
@@ -160,10 +159,10 @@ func (d *document) resolved(schema map[string]any) map[string]any {
 	return all
 }
 
-// inPointer writes a key as JSON pointers have it.
+// inPointer escapes a key for use in a JSON pointer.
 var inPointer = strings.NewReplacer("~", "~0", "/", "~1")
 
-// compile makes the schema at a path ready for use. Not for several goroutines.
+// compile compiles and caches the schema at a path. It is not safe for concurrent use.
 func (d *document) compile(path ...string) (*jsonschema.Schema, error) {
 	pointer := ""
 	for _, key := range path {
@@ -215,7 +214,8 @@ func (d *document) operation(path, method string) (*operation, error) {
 	return o, nil
 }
 
-// role is what an operation needs, by its own list of security or that of the whole.
+// role returns the role that an operation needs, from its own security list or else from the
+// document's.
 func (d *document) role(operation map[string]any) string {
 	security, given := operation["security"].([]any)
 	if !given {
@@ -259,7 +259,7 @@ func (d *document) reply(path ...string) (*reply, error) {
 	return r, nil
 }
 
-// content fills in what a reply says of its body.
+// content fills in the fields of r that describe the body.
 func (d *document) content(r *reply, at []string) (err error) {
 	node := d.node(at...)
 	if strings.HasSuffix(r.media, "json") {

@@ -120,7 +120,7 @@ func TestKube_PageListsRoutes(t *testing.T) {
 			}
 		}
 	}
-	for _, fault := range differ("routes in "+kubePage, listed, actual) {
-		t.Error(fault)
+	for _, mismatch := range differ("routes in "+kubePage, listed, actual) {
+		t.Error(mismatch)
 	}
 }

@@ -19,19 +19,19 @@ import (
 	"leasehold/strictjson"
 )
 
-// The description and the decoders are of one mind about bodies and queries:
-// values at their bounds and beyond, of other types, absent and unknown.
-func TestOpenAPI_RequestsAreJudgedAlike(t *testing.T) {
-	for _, fault := range described(t).requestsJudgedOtherwise(t) {
-		t.Error(fault)
+// openapi.yaml and the decoders accept and reject the same bodies and queries. The cases include
+// values at and beyond their bounds, wrong types, and missing and unknown fields.
+func TestOpenAPI_AcceptsTheSameRequestsAsTheServer(t *testing.T) {
+	for _, mismatch := range described(t).acceptanceMismatches(t) {
+		t.Error(mismatch)
 	}
 }
 
-func (d *document) requestsJudgedOtherwise(t *testing.T) (faults []string) {
+func (d *document) acceptanceMismatches(t *testing.T) (mismatches []string) {
 	for key, request := range requestTypes {
 		o := d.operations[key]
 		if o == nil || o.body == nil {
-			faults = append(faults, key+" has no body")
+			mismatches = append(mismatches, key+" has no body")
 			continue
 		}
 		bodies := bodiesOf(request.fields, "")
@@ -44,19 +44,19 @@ func (d *document) requestsJudgedOtherwise(t *testing.T) (faults []string) {
 		for _, body := range bodies {
 			refused, decoded := o.body.Validate(anyJSON(t, body)), request.decode([]byte(body))
 			if (refused == nil) != (decoded == nil) {
-				faults = append(faults, fmt.Sprintf("%s: %.300s\nis judged by the description: %v\nby the decoder: %v", key, body, refused, decoded))
+				mismatches = append(mismatches, fmt.Sprintf("%s: %.300s\nopenapi.yaml returns: %v\nthe decoder returns: %v", key, body, refused, decoded))
 			}
 		}
 	}
 	s := newServerWithEveryRoute(t, newFake())
 	for _, rt := range routes {
-		if rt.method != "GET" || rt.pattern == "/v1/events" { // it would not end
+		if rt.method != "GET" || rt.pattern == "/v1/events" { // a stream would never end
 			continue
 		}
 		for _, name := range rt.query {
 			schema, err := d.compile(parameterPath(d, keyOf(rt), name)...)
 			if err != nil {
-				faults = append(faults, fmt.Sprintf("%s: %s: %v", keyOf(rt), name, err))
+				mismatches = append(mismatches, fmt.Sprintf("%s: %s: %v", keyOf(rt), name, err))
 				continue
 			}
 			target := strings.NewReplacer("{name...}", "a", "{request_id...}", "r").Replace(rt.pattern)
@@ -70,12 +70,12 @@ func (d *document) requestsJudgedOtherwise(t *testing.T) (faults []string) {
 				w := httptest.NewRecorder()
 				s.ServeHTTP(w, r)
 				if refused := schema.Validate(typed); (refused == nil) != (w.Code == 200) {
-					faults = append(faults, fmt.Sprintf("%s: %s=%q is judged by the description: %v, by the server: %d", keyOf(rt), name, value, refused, w.Code))
+					mismatches = append(mismatches, fmt.Sprintf("%s: %s=%q: openapi.yaml returns %v, but the server returns %d", keyOf(rt), name, value, refused, w.Code))
 				}
 			}
 		}
 	}
-	return faults
+	return mismatches
 }
 
 func anyJSON(t testing.TB, text string) any {
@@ -92,7 +92,7 @@ var queryValues = []string{
 	"jobs", "jobs/", "jobs/a", "jobs//a", "/jobs", "a b", "ä", "a/./b", "a/.", ".", "..", "../a", "a..b", "a/.../b", ".a", "a.", "+", "a\x00",
 }
 
-// parameterPath is where the schema of a query parameter stands.
+// parameterPath returns the path of a query parameter's schema in the document.
 func parameterPath(d *document, key, name string) []string {
 	method, path, _ := strings.Cut(key, " ")
 	list := d.node("paths", path, strings.ToLower(method))["parameters"].([]any)
@@ -111,8 +111,8 @@ func parameterPath(d *document, key, name string) []string {
 
 func nodeKinds() []faults.Kind { return faults.NodeKinds() }
 
-// renewals is a list of so many grants. That no two have the same name is more
-// than a schema can say.
+// renewals returns a JSON list of n renewals. Their names are distinct, because the decoder
+// requires that and a schema cannot express it.
 func renewals(n int) string {
 	var list []string
 	for i := range n {
@@ -121,13 +121,13 @@ func renewals(n int) string {
 	return "[" + strings.Join(list, ",") + "]"
 }
 
-// calls is a batch of so many.
+// calls returns a JSON list of n batch calls.
 func calls(n int) string {
 	return "[" + strings.TrimSuffix(strings.Repeat(`{"release":{"name":"a","holder":"h","token":1}},`, n), ",") + "]"
 }
 
-// bodiesOf makes bodies that differ in one field from one with all of them, and
-// from one with the required ones.
+// bodiesOf returns bodies that differ from a valid body in one field. The valid body has either all
+// fields or only the required ones.
 func bodiesOf(f strictjson.Fields, kind faults.Kind) (bodies []string) {
 	good := map[string]string{"id": `"n2"`, "to": `"n2"`, "name": `"jobs/a"`, "lease": `"jobs/a"`, "holder": `"h"`, "request_id": `"r"`, "value": `"v"`, "reason": `"r"`, "level": `"debug"`, "reclaim": `true`, "reclaim_token": `7`, "renewals": renewals(2), "calls": calls(2)}
 	maps.Copy(good, map[string]string{"fault": fmt.Sprintf("%q", kind), "peers": `["n2"]`, "direction": `"in"`, "path": `"/v1/acquire"`, "shift_ms": `-1000`})
@@ -147,7 +147,7 @@ func bodiesOf(f strictjson.Fields, kind faults.Kind) (bodies []string) {
 	for name, b := range intBoundsOf {
 		good[name] = fmt.Sprint(b.Min)
 		if name == "percent" {
-			good[name] = "50" // which every kind takes that takes any
+			good[name] = "50" // valid for every kind of fault that has this field
 		}
 		values = append(values, fmt.Sprint(b.Min), fmt.Sprint(b.Max))
 		if b.Min > 0 {
@@ -163,7 +163,7 @@ func bodiesOf(f strictjson.Fields, kind faults.Kind) (bodies []string) {
 	slices.Sort(values)
 	values = slices.Compact(values) // many fields have the same bounds
 
-	long := map[string][]string{ // for another field each would be one more array
+	long := map[string][]string{ // tried only in their own field; elsewhere they are just arrays
 		"renewals": {renewals(lease.MaxRenewals), renewals(lease.MaxRenewals + 1)},
 		"calls":    {calls(wire.MaxCalls), calls(wire.MaxCalls + 1)},
 	}

@@ -28,15 +28,14 @@ import (
 	"leasehold/lease"
 )
 
-// scene is a cluster of real nodes, each with a server, and every answer that it
-// has given.
+// scene is a cluster of real nodes, each with a server. It records every response.
 type scene struct {
 	t       *testing.T
 	cluster *clustertest.Cluster
 	servers map[string]*Server // by node
 
 	mu      sync.Mutex // guards answers
-	answers []answered
+	answers []recordedResponse
 }
 
 func newScene(t *testing.T, size int, configure func(*cluster.Config)) *scene {
@@ -47,37 +46,37 @@ func newScene(t *testing.T, size int, configure func(*cluster.Config)) *scene {
 	return x
 }
 
-// ask sends a request to a server and keeps the answer.
-func (x *scene) ask(s *Server, r *http.Request) answered {
+// record sends a request to a server, and records the response.
+func (x *scene) record(s *Server, r *http.Request) recordedResponse {
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
-	a := answered{method: r.Method, path: r.URL.EscapedPath(), status: w.Code, header: w.Header(), body: w.Body.Bytes()}
+	a := recordedResponse{method: r.Method, path: r.URL.EscapedPath(), status: w.Code, header: w.Header(), body: w.Body.Bytes()}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.answers = append(x.answers, a)
 	return a
 }
 
-// say asks a node for a call and wants an answer with that status.
-func (x *scene) say(node, call, body string, status int) {
+// expect sends a request to a node, records the response, and checks its status.
+func (x *scene) expect(node, call, body string, status int) {
 	x.t.Helper()
-	if a := x.ask(x.servers[node], request(call, body)); a.status != status {
-		x.t.Errorf("%s asked %s %s: got %d %s, want %d", node, call, body, a.status, a.body, status)
+	if a := x.record(x.servers[node], request(call, body)); a.status != status {
+		x.t.Errorf("node %s, %s %s: got %d %s, want %d", node, call, body, a.status, a.body, status)
 	}
 }
 
-// request is a call such as "GET /v1/status" with a body.
+// request builds a request from a call such as "GET /v1/status" and a body.
 func request(call, body string) *http.Request {
 	head := call + " HTTP/1.1\r\nHost: h\r\nContent-Length: " + strconv.Itoa(len(body)) + "\r\n\r\n"
 	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(head + body)))
 	if err != nil {
-		panic(err) // of the tables below
+		panic(err) // a mistake in the test
 	}
 	return r
 }
 
-// The calls, each as a request that is as it should be. Those that are for the
-// leader come first, and of them the writes.
+// These variables have a valid request for each route. Only the leader serves writeCalls,
+// memberCalls and readCalls. Every node serves nodeCalls.
 var (
 	writeCalls = map[string]string{
 		"POST /v1/acquire":         `{"name":"x","holder":"h","ttl_ms":1000}`,
@@ -87,7 +86,7 @@ var (
 		"POST /v1/revoke":          `{"name":"x","token":1,"reason":"r"}`,
 		"PUT /v1/registers/jobs/a": `{"value":"v"}`,
 	}
-	// Those that change the members come after the others, as bodies that are no change.
+	// The bodies name an unknown node, so they do not change the membership.
 	memberCalls = map[string]string{
 		"POST /v1/remove-node": `{"id":"n9"}`,
 		"POST /v1/transfer":    `{"to":"n9"}`,
@@ -96,13 +95,14 @@ var (
 	nodeCalls = []string{"GET /v1/status", "GET /v1/cluster", "GET /v1/log", "GET /metrics", "GET /livez", "GET /readyz", "GET /version", "GET /openapi.yaml", "GET /"}
 )
 
-// logLevelCall is the only one that writes and is not for the leader.
+// logLevelCall is a write that each node handles itself, without a redirect to the leader.
 const logLevelCall, logLevelBody = "POST /v1/log-level", `{"level":"debug","for_ms":1000}`
 
-// batchCall is the only write that is not answered for all of it when its outcome is unknown.
+// batchCall differs from other writes in how it reports an unknown outcome: for each call, and not
+// with a 504 for the whole request.
 const batchCall, batchBody = "POST /v1/batch", `{"calls":[{"acquire":{"name":"x","holder":"h","ttl_ms":1000}}]}`
 
-// everyCall and its body.
+// everyCall returns the calls that the scenarios share, each with its body.
 func everyCall() map[string]string {
 	all := maps.Clone(writeCalls)
 	all[batchCall] = batchBody
@@ -113,53 +113,51 @@ func everyCall() map[string]string {
 	return all
 }
 
-// Real nodes give every answer that is described, to the calls for which it is
-// described, and no other. Of a bug (500) and of events that are gone only the
-// server is real, not what is behind it.
-func TestOpenAPI_EveryAnswer(t *testing.T) {
+// Real nodes produce every response that openapi.yaml describes for each route, and no others. Only
+// internal errors (500), overload, discarded events and the control route use a fake backend.
+func TestOpenAPI_EveryResponse(t *testing.T) {
 	answers := playControl(t)
-	for _, play := range []func(*testing.T) []answered{playInPeace, playMembers, playBadRequests, playLimits, playSlots, playFaults, playTrace, playManual, playTrouble, playCutOffRemoval, playStepDown, playOverload, playBugs} {
+	for _, play := range []func(*testing.T) []recordedResponse{playHealthyCluster, playMembers, playBadRequests, playLimits, playSlots, playFaults, playTrace, playManual, playIsolatedLeaders, playCutOffRemoval, playStepDown, playOverload, playBugs} {
 		synctest.Test(t, func(t *testing.T) { answers = append(answers, play(t)...) })
 	}
-	for _, fault := range described(t).answerFaults(answers) {
-		t.Error(fault)
+	for _, mismatch := range described(t).responseMismatches(answers) {
+		t.Error(mismatch)
 	}
 }
 
-// answerFaults holds answers against the description, and the description against
-// the answers.
-func (d *document) answerFaults(answers []answered) (faults []string) {
+// responseMismatches checks that every response is described, and that every described response occurred.
+func (d *document) responseMismatches(answers []recordedResponse) (mismatches []string) {
 	seen := make(map[string]bool)
 	for _, a := range answers {
-		key, bad := d.judge(a)
+		key, bad := d.check(a)
 		seen[key] = true
-		for _, fault := range bad {
-			faults = append(faults, key+": "+fault)
+		for _, mismatch := range bad {
+			mismatches = append(mismatches, key+": "+mismatch)
 		}
 	}
 	for key, o := range d.operations {
 		for status, r := range o.replies {
 			for _, code := range append(r.codes, "")[:max(1, len(r.codes))] {
 				if want := strings.TrimSpace(fmt.Sprint(key, " ", status, " ", code)); !seen[want] {
-					faults = append(faults, "never answered: "+want)
+					mismatches = append(mismatches, "described but never returned: "+want)
 				}
 			}
 		}
 	}
-	return faults
+	return mismatches
 }
 
-// playInPeace has everything that a cluster answers that works.
-func playInPeace(t *testing.T) []answered {
+// playHealthyCluster collects the responses of a healthy cluster.
+func playHealthyCluster(t *testing.T) []recordedResponse {
 	x := newScene(t, 3, nil)
 	leader, follower := x.cluster.Leader().ID(), x.cluster.Follower().ID()
 	acquire := func(more string, status int) {
-		x.say(leader, "POST /v1/acquire", `{"name":"jobs/a","holder":"h","ttl_ms":60000`+more+`}`, status)
+		x.expect(leader, "POST /v1/acquire", `{"name":"jobs/a","holder":"h","ttl_ms":60000`+more+`}`, status)
 	}
 	token := func() uint64 {
 		view, _, err := x.cluster.Leader().Lease(t.Context(), "jobs/a", cluster.Linearizable)
 		if err != nil || view.Lease.State() != lease.Held {
-			t.Fatalf("%+v, %v", view, err)
+			t.Fatalf("reading the lease: got %+v, %v, want it held", view, err)
 		}
 		return view.Lease.Grant.Token
 	}
@@ -167,7 +165,7 @@ func playInPeace(t *testing.T) []answered {
 		return fmt.Sprintf(`{"name":"jobs/a","holder":%q,"token":%d}`, holder, token)
 	}
 	write := func(more string, status int) {
-		x.say(leader, "PUT /v1/registers/jobs/a", `{"value":"v"`+more+`}`, status)
+		x.expect(leader, "PUT /v1/registers/jobs/a", `{"value":"v"`+more+`}`, status)
 	}
 
 	acquire(`,"request_id":"r1","value":"v"`, 200)
@@ -175,32 +173,32 @@ func playInPeace(t *testing.T) []answered {
 	acquire(``, 409)
 	acquire(`,"wait_ms":1000`, 409)
 	first := token()
-	x.say(leader, "POST /v1/renew", by("h", first), 200)
-	x.say(leader, "POST /v1/renew", by("g", first), 409)
+	x.expect(leader, "POST /v1/renew", by("h", first), 200)
+	x.expect(leader, "POST /v1/renew", by("g", first), 409)
 	late := request("POST /v1/renew", by("h", first))
 	late.Header.Set(decode.UnrenewedHeader, strconv.FormatUint(first, 10))
-	if a := x.ask(x.servers[leader], late); a.status != 412 {
-		x.t.Errorf("a renew that was overtaken: %d %s", a.status, a.body)
+	if a := x.record(x.servers[leader], late); a.status != 412 {
+		x.t.Errorf("a conditional renewal after a newer renewal: got %d %s, want 412", a.status, a.body)
 	}
 	for _, holder := range []string{"h", "g"} {
-		x.say(leader, "POST /v1/renew-many", fmt.Sprintf(`{"holder":%q,"renewals":[{"name":"jobs/a","token":%d},{"name":"jobs/b","token":1}]}`, holder, first), 200)
+		x.expect(leader, "POST /v1/renew-many", fmt.Sprintf(`{"holder":%q,"renewals":[{"name":"jobs/a","token":%d},{"name":"jobs/b","token":1}]}`, holder, first), 200)
 	}
-	x.say(leader, "POST /v1/release", by("g", first), 409)
-	x.say(leader, "GET /v1/leases/jobs/a", "", 200)
-	x.say(follower, "GET /v1/leases/jobs/a?consistency=stale", "", 200)
+	x.expect(leader, "POST /v1/release", by("g", first), 409)
+	x.expect(leader, "GET /v1/leases/jobs/a", "", 200)
+	x.expect(follower, "GET /v1/leases/jobs/a?consistency=stale", "", 200)
 	var waiting sync.WaitGroup
 	waiting.Go(func() { acquire(`,"request_id":"r2","wait_ms":60000`, 200) })
 	synctest.Wait()
 	time.Sleep(10 * time.Millisecond)
-	x.say(leader, "GET /v1/requests/r2", "", 200)
-	x.say(follower, "GET /v1/leases?consistency=stale", "", 200)
+	x.expect(leader, "GET /v1/requests/r2", "", 200)
+	x.expect(follower, "GET /v1/leases?consistency=stale", "", 200)
 	write(fmt.Sprintf(`,"token":%d,"lease":"jobs/a"`, first), 200)
-	x.say(leader, "POST /v1/release", by("h", first), 200)
-	x.say(leader, "POST /v1/release", by("h", first), 200)
+	x.expect(leader, "POST /v1/release", by("h", first), 200)
+	x.expect(leader, "POST /v1/release", by("h", first), 200)
 	waiting.Wait()
 	second := token()
-	x.say(leader, "POST /v1/renew", by("h", first), 410)
-	x.say(leader, "POST /v1/release", by("h", second+100), 410)
+	x.expect(leader, "POST /v1/renew", by("h", first), 410)
+	x.expect(leader, "POST /v1/release", by("h", second+100), 410)
 	acquire(`,"request_id":"r1"`, 410)
 	acquire(`,"request_id":"r3","reclaim":true,"lock_delay_ms":60000`, 200)
 	write(fmt.Sprintf(`,"token":%d,"lease":"jobs/a"`, second), 412)
@@ -208,82 +206,82 @@ func playInPeace(t *testing.T) []answered {
 	write(fmt.Sprintf(`,"token":%d`, first), 412)
 	write(``, 200)
 	revoke := fmt.Sprintf(`{"name":"jobs/a","token":%d,"reason":"r"}`, token())
-	x.say(leader, "POST /v1/revoke", revoke, 200)
-	x.say(leader, "POST /v1/revoke", revoke, 200)
-	x.say(leader, "POST /v1/revoke", fmt.Sprintf(`{"name":"jobs/a","token":%d,"reason":"r"}`, first), 410)
+	x.expect(leader, "POST /v1/revoke", revoke, 200)
+	x.expect(leader, "POST /v1/revoke", revoke, 200)
+	x.expect(leader, "POST /v1/revoke", fmt.Sprintf(`{"name":"jobs/a","token":%d,"reason":"r"}`, first), 410)
 	acquire(``, 409) // it is cooling
-	x.say(leader, batchCall, `{"calls":[{"acquire":{"name":"b","holder":"h","ttl_ms":1000}},`+
+	x.expect(leader, batchCall, `{"calls":[{"acquire":{"name":"b","holder":"h","ttl_ms":1000}},`+
 		`{"renew":{"name":"b","holder":"h","token":1}},{"release":{"name":"jobs/a","holder":"h","token":1}},{}]}`, 200)
-	x.say(follower, batchCall, batchBody, 307)
-	x.say(follower, batchCall+"?via=n9", batchBody, 503)
+	x.expect(follower, batchCall, batchBody, 307)
+	x.expect(follower, batchCall+"?via=n9", batchBody, 503)
 	for _, node := range []string{leader, follower} {
 		for _, call := range nodeCalls {
-			x.say(node, call, "", 200)
+			x.expect(node, call, "", 200)
 		}
 		for _, call := range readCalls {
-			x.say(node, call+"?consistency=stale", "", 200)
+			x.expect(node, call+"?consistency=stale", "", 200)
 		}
-		ctx, hangUp := context.WithTimeout(t.Context(), 2500*time.Millisecond)
-		x.ask(x.servers[node], request("GET /v1/events?since=0", "").WithContext(ctx))
-		hangUp()
+		ctx, disconnect := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+		x.record(x.servers[node], request("GET /v1/events?since=0", "").WithContext(ctx))
+		disconnect()
 	}
 	for _, call := range readCalls {
-		x.say(leader, call, "", 200)
-		x.say(follower, call, "", 307)
-		x.say(follower, call+"?via=n9", "", 503)
+		x.expect(leader, call, "", 200)
+		x.expect(follower, call, "", 307)
+		x.expect(follower, call+"?via=n9", "", 503)
 	}
 	for call, body := range writeCalls {
-		x.say(follower, call, body, 307)
-		x.say(follower, call+"?via=n9", body, 503)
+		x.expect(follower, call, body, 307)
+		x.expect(follower, call+"?via=n9", body, 503)
 	}
 	return x.answers
 }
 
-// playMembers has a cluster whose members change.
-func playMembers(t *testing.T) []answered {
+// playMembers collects the responses to leadership transfers and member removals.
+func playMembers(t *testing.T) []recordedResponse {
 	x := newScene(t, 3, nil)
 	leader, follower := x.cluster.Leader().ID(), x.cluster.Follower().ID()
 	for call, body := range memberCalls {
-		x.say(follower, call, body, 307)
-		x.say(follower, call+"?via=n9", body, 503)
-		x.say(leader, call, body, 404)
+		x.expect(follower, call, body, 307)
+		x.expect(follower, call+"?via=n9", body, 503)
+		x.expect(leader, call, body, 404)
 	}
-	x.say(leader, "POST /v1/transfer", `{}`, 200)
-	x.say(leader, "POST /v1/transfer", `{}`, 307)
+	x.expect(leader, "POST /v1/transfer", `{}`, 200)
+	x.expect(leader, "POST /v1/transfer", `{}`, 307)
 	leader = x.cluster.Leader().ID()
 	others := slices.DeleteFunc([]string{"n1", "n2", "n3"}, func(id string) bool { return id == leader })
 	x.cluster.Isolate(others[0])
 	time.Sleep(2 * time.Second)
-	x.say(leader, "POST /v1/transfer", `{"to":"`+others[0]+`"}`, 409)
-	x.say(leader, "POST /v1/remove-node", `{"id":"`+others[1]+`"}`, 409)
-	x.say(leader, "POST /v1/remove-node", `{"id":"`+others[0]+`"}`, 200)
+	x.expect(leader, "POST /v1/transfer", `{"to":"`+others[0]+`"}`, 409)
+	x.expect(leader, "POST /v1/remove-node", `{"id":"`+others[1]+`"}`, 409)
+	x.expect(leader, "POST /v1/remove-node", `{"id":"`+others[0]+`"}`, 200)
 	x.cluster.Close(others[0])
 	return x.answers
 }
 
-// playBadRequests has what does not reach the node.
-func playBadRequests(t *testing.T) []answered {
+// playBadRequests collects the responses to requests that are rejected before they reach the node.
+func playBadRequests(t *testing.T) []recordedResponse {
 	x := newScene(t, 1, nil)
 	node := x.cluster.Leader().ID()
-	x.say(node, logLevelCall, logLevelBody, 200)
+	x.expect(node, logLevelCall, logLevelBody, 200)
 	calls := everyCall()
 	calls[logLevelCall] = logLevelBody
 	for call, body := range calls {
-		x.say(node, call+"?unknown=1", body, 400)
+		x.expect(node, call+"?unknown=1", body, 400)
 		method, path, _ := strings.Cut(call, " ")
-		x.say(node, "DELETE "+path, "", 405)
-		x.say(node, method+" /v2"+path, body, 404)
-		x.say(node, method+" //"+path, body, 400)
+		x.expect(node, "DELETE "+path, "", 405)
+		x.expect(node, method+" /v2"+path, body, 404)
+		x.expect(node, method+" //"+path, body, 400)
 		if body == "" {
 			continue
 		}
 		r := request(call, body)
 		r.Header.Set("Origin", "http://evil.example")
-		x.ask(x.servers[node], r)
-		x.say(node, call, strings.Repeat(" ", maxBody+1), 413)
+		x.record(x.servers[node], r)
+		x.expect(node, call, strings.Repeat(" ", maxBody+1), 413)
 		r = request(call, body)
 		r.Body = io.NopCloser(failingReader{os.ErrDeadlineExceeded}) // see TestServer_SlowBody
-		x.ask(x.servers[node], r)
+		x.record(x.servers[node], r)
 	}
 	return x.answers
 }
@@ -292,33 +290,33 @@ type failingReader struct{ err error }
 
 func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 
-// playLimits has a node that is full.
-func playLimits(t *testing.T) []answered {
+// playLimits collects the responses of a node that has reached its limits.
+func playLimits(t *testing.T) []recordedResponse {
 	x := newScene(t, 1, func(c *cluster.Config) { c.MaxLeases, c.MaxWaiters, c.MaxRegisters = 1, 0, 1 })
 	node := x.cluster.Leader().ID()
-	x.say(node, "POST /v1/acquire", `{"name":"a","holder":"h","ttl_ms":60000}`, 200)
-	x.say(node, "POST /v1/acquire", `{"name":"b","holder":"h","ttl_ms":60000}`, 429)
-	x.say(node, "POST /v1/acquire", `{"name":"a","holder":"h","ttl_ms":60000,"wait_ms":1000}`, 429)
-	x.say(node, "PUT /v1/registers/a", `{"value":"v"}`, 200)
-	x.say(node, "PUT /v1/registers/b", `{"value":"v"}`, 429)
+	x.expect(node, "POST /v1/acquire", `{"name":"a","holder":"h","ttl_ms":60000}`, 200)
+	x.expect(node, "POST /v1/acquire", `{"name":"b","holder":"h","ttl_ms":60000}`, 429)
+	x.expect(node, "POST /v1/acquire", `{"name":"a","holder":"h","ttl_ms":60000,"wait_ms":1000}`, 429)
+	x.expect(node, "PUT /v1/registers/a", `{"value":"v"}`, 200)
+	x.expect(node, "PUT /v1/registers/b", `{"value":"v"}`, 429)
 	return append(x.answers, playQuota(t)...)
 }
 
-// playQuota has a node whose quota has room for one small lease.
-func playQuota(t *testing.T) []answered {
+// playQuota collects the responses of a node whose quota has room for one small lease.
+func playQuota(t *testing.T) []recordedResponse {
 	x := newScene(t, 1, func(c *cluster.Config) { c.MaxStateBytes = 600 })
 	node := x.cluster.Leader().ID()
-	x.say(node, "POST /v1/acquire", `{"name":"a","holder":"h","ttl_ms":60000}`, 200)
+	x.expect(node, "POST /v1/acquire", `{"name":"a","holder":"h","ttl_ms":60000}`, 200)
 	renew := fmt.Sprintf(`{"name":"a","holder":"h","token":%d,"value":%q}`, x.cluster.Leader().Applied().Index, strings.Repeat("v", 100))
-	x.say(node, "POST /v1/acquire", `{"name":"b","holder":"h","ttl_ms":60000}`, 429)
-	x.say(node, "POST /v1/renew", renew, 429)
-	x.say(node, "POST /v1/batch", `{"calls":[{"renew":`+renew+`}]}`, 200)
-	x.say(node, "PUT /v1/registers/a", `{"value":"v"}`, 429)
+	x.expect(node, "POST /v1/acquire", `{"name":"b","holder":"h","ttl_ms":60000}`, 429)
+	x.expect(node, "POST /v1/renew", renew, 429)
+	x.expect(node, "POST /v1/batch", `{"calls":[{"renew":`+renew+`}]}`, 200)
+	x.expect(node, "PUT /v1/registers/a", `{"value":"v"}`, 429)
 	return x.answers
 }
 
 // playSlots uses slots in every call that can name one, after the upgrade gate has refused them.
-func playSlots(t *testing.T) []answered {
+func playSlots(t *testing.T) []recordedResponse {
 	x := newScene(t, 3, nil)
 	x.cluster.Leader()
 	x.cluster.Crash("n3")
@@ -329,7 +327,7 @@ func playSlots(t *testing.T) []answered {
 	n := x.cluster.Leader()
 	acquire := func(fields string, status int) {
 		t.Helper()
-		x.say(n.ID(), "POST /v1/acquire", `{"name":"db","holder":"h","ttl_ms":60000`+fields+`}`, status)
+		x.expect(n.ID(), "POST /v1/acquire", `{"name":"db","holder":"h","ttl_ms":60000`+fields+`}`, status)
 	}
 	acquire(`,"slots":2`, 409)
 	x.cluster.Start("n3")
@@ -339,24 +337,25 @@ func playSlots(t *testing.T) []answered {
 	acquire(`,"slots":1`, 409)
 	acquire(`,"wait_ms":100`, 409)
 	acquire(`,"request_id":"r"`, 400)
-	x.say(n.ID(), "POST /v1/acquire", `{"name":"`+strings.Repeat("a", 251)+`","holder":"h","ttl_ms":60000,"slots":2}`, 400)
-	x.say(n.ID(), "POST /v1/renew", grant, 200)
+	x.expect(n.ID(), "POST /v1/acquire", `{"name":"`+strings.Repeat("a", 251)+`","holder":"h","ttl_ms":60000,"slots":2}`, 400)
+	x.expect(n.ID(), "POST /v1/renew", grant, 200)
 	for _, path := range []string{"leases/db", "leases/db~1", "leases?prefix=db~&after=db~1", "leases", "requests/r?name=db", "log"} {
-		x.say(n.ID(), "GET /v1/"+path, "", 200)
+		x.expect(n.ID(), "GET /v1/"+path, "", 200)
 	}
-	x.say(n.ID(), "GET /v1/leases/db~0", "", 400)
-	x.say(n.ID(), "GET /v1/registers/db~1", "", 400)
-	x.say(n.ID(), "POST /v1/release", grant, 200)
+	x.expect(n.ID(), "GET /v1/leases/db~0", "", 400)
+	x.expect(n.ID(), "GET /v1/registers/db~1", "", 400)
+	x.expect(n.ID(), "POST /v1/release", grant, 200)
 	return x.answers
 }
 
-// playFaults has two nodes of which one is a lab.
-func playFaults(t *testing.T) []answered {
+// playFaults collects the responses of the fault routes, from servers with and without fault
+// injection.
+func playFaults(t *testing.T) []recordedResponse {
 	x := newScene(t, 1, nil)
 	node := x.cluster.Leader()
 	x.servers["lab"] = newServer(t, node)
 	x.servers["lab"].enableLab(lab.New(nil, 1))
-	x.say("lab", "GET /v1/faults", "", 200)
+	x.expect("lab", "GET /v1/faults", "", 200)
 	for _, kind := range faults.NodeKinds() {
 		body := `{"fault":"` + string(kind) + `","duration_ms":600000`
 		fields, required := kind.Fields()
@@ -367,46 +366,46 @@ func playFaults(t *testing.T) []answered {
 		if kind == faults.EntryLimit {
 			status = 400 // The node is not in manual mode.
 		}
-		x.say("lab", "POST /v1/faults", body+"}", status)
+		x.expect("lab", "POST /v1/faults", body+"}", status)
 	}
-	x.say("lab", "GET /v1/faults", "", 200)
-	x.say("lab", "GET /v1/status", "", 200)
-	x.say("lab", "DELETE /v1/faults/f1", "", 200)
-	x.say("lab", "DELETE /v1/faults/f1", "", 404)
-	x.say("lab", "DELETE /v1/faults/", "", 400)
-	x.say("lab", "DELETE /v1/faults/f2", "{}", 400)
-	x.say("lab", "DELETE /v1/faults", "", 200)
+	x.expect("lab", "GET /v1/faults", "", 200)
+	x.expect("lab", "GET /v1/status", "", 200)
+	x.expect("lab", "DELETE /v1/faults/f1", "", 200)
+	x.expect("lab", "DELETE /v1/faults/f1", "", 404)
+	x.expect("lab", "DELETE /v1/faults/", "", 400)
+	x.expect("lab", "DELETE /v1/faults/f2", "{}", 400)
+	x.expect("lab", "DELETE /v1/faults", "", 200)
 	for _, call := range []string{"GET /v1/faults", "POST /v1/faults", "DELETE /v1/faults", "DELETE /v1/faults/f1"} {
-		x.say(node.ID(), call, "", 403)
-		x.say("lab", call+"?unknown=1", "", 400)
+		x.expect(node.ID(), call, "", 403)
+		x.expect("lab", call+"?unknown=1", "", 400)
 		if strings.HasPrefix(call, "GET") {
 			continue
 		}
 		r := request(call, "")
 		r.Header.Set("Origin", "http://evil.example")
-		x.ask(x.servers["lab"], r)
-		x.say("lab", call, strings.Repeat(" ", maxBody+1), 413)
+		x.record(x.servers["lab"], r)
+		x.expect("lab", call, strings.Repeat(" ", maxBody+1), 413)
 		r = request(call, " ")
 		r.Body = io.NopCloser(failingReader{os.ErrDeadlineExceeded}) // see TestServer_SlowBody
-		x.ask(x.servers["lab"], r)
+		x.record(x.servers["lab"], r)
 	}
 	return x.answers
 }
 
-// playTrouble has leaders that are cut off: each with a write on its way, the last
-// one for good.
-func playTrouble(t *testing.T) []answered {
+// playIsolatedLeaders isolates one leader after another, each with a write in flight. The last one stays
+// isolated.
+func playIsolatedLeaders(t *testing.T) []recordedResponse {
 	x := newScene(t, 3, nil)
 	for call, body := range writeCalls {
 		node := x.cluster.Leader().ID()
 		x.cluster.Isolate(node)
-		x.say(node, call, body, 504)
+		x.expect(node, call, body, 504)
 		x.cluster.Heal()
 	}
 	node := x.cluster.Leader().ID()
 	x.cluster.Isolate(node)
-	if a := x.ask(x.servers[node], request(batchCall, batchBody)); a.status != 200 || !strings.Contains(string(a.body), `"outcome_unknown"`) {
-		t.Errorf("a batch: got %d %s", a.status, a.body)
+	if a := x.record(x.servers[node], request(batchCall, batchBody)); a.status != 200 || !strings.Contains(string(a.body), `"outcome_unknown"`) {
+		t.Errorf("a batch: got %d %s, want 200 with outcome_unknown", a.status, a.body)
 	}
 	x.cluster.Heal()
 	time.Sleep(5 * time.Second)
@@ -419,7 +418,7 @@ func playTrouble(t *testing.T) []answered {
 		}
 		return nil
 	}
-	x.say(node, "POST /v1/transfer", `{"to":"`+next+`"}`, 504)
+	x.expect(node, "POST /v1/transfer", `{"to":"`+next+`"}`, 504)
 	synctest.Wait()
 	x.cluster.Disk(next).Before = nil
 	x.cluster.Heal()
@@ -430,18 +429,18 @@ func playTrouble(t *testing.T) []answered {
 	for call, body := range everyCall() {
 		switch {
 		case call == "GET /readyz", body != "", slices.Contains(readCalls, call):
-			x.say(node, call, body, 503)
+			x.expect(node, call, body, 503)
 		case call != "GET /v1/events":
-			x.say(node, call, body, 200)
+			x.expect(node, call, body, 200)
 		}
 	}
 	return x.answers
 }
 
-// playCutOffRemoval has a leader that is cut off once it has begun to remove a member.
-func playCutOffRemoval(t *testing.T) []answered {
+// playCutOffRemoval isolates a leader when it has begun to remove a member.
+func playCutOffRemoval(t *testing.T) []recordedResponse {
 	c := clustertest.Prepare(t, 3, clustertest.Options{})
-	var leader atomic.Value // its id, when it is to be cut off
+	var leader atomic.Value // the ID of the node to isolate at its next log write
 	for _, id := range []string{"n1", "n2", "n3"} {
 		c.Disk(id).Before = func(w clustertest.Write) error {
 			if w == clustertest.WriteLog && leader.Load() == id {
@@ -456,55 +455,57 @@ func playCutOffRemoval(t *testing.T) []answered {
 	}
 	node, other := c.Leader().ID(), c.Follower().ID()
 	leader.Store(node)
-	x.say(node, "POST /v1/remove-node", `{"id":"`+other+`"}`, 504)
+	x.expect(node, "POST /v1/remove-node", `{"id":"`+other+`"}`, 504)
 	leader.Store("")
-	c.Close(other) // it may be removed
+	c.Close(other) // it may have been removed
 	return x.answers
 }
 
-// playStepDown has a leader that cannot hand its leadership over at once.
-func playStepDown(t *testing.T) []answered {
+// playStepDown collects the responses of an isolated leader that is trying to transfer its
+// leadership.
+func playStepDown(t *testing.T) []recordedResponse {
 	x := newScene(t, 3, nil)
 	leader := x.cluster.Leader()
 	x.cluster.Isolate(leader.ID())
 	done := make(chan error, 1)
 	go func() { done <- leader.StepDown(context.Background()) }()
 	synctest.Wait()
-	x.say(leader.ID(), batchCall, batchBody, 503)
+	x.expect(leader.ID(), batchCall, batchBody, 503)
 	for _, calls := range []map[string]string{writeCalls, memberCalls} {
 		for call, body := range calls {
-			x.say(leader.ID(), call, body, 503)
+			x.expect(leader.ID(), call, body, 503)
 		}
 	}
 	if err := <-done; err == nil {
-		t.Error("leadership was handed over, though nobody could be reached")
+		t.Error("StepDown succeeded, although no other node was reachable")
 	}
 	x.cluster.Close(leader.ID())
 	return x.answers
 }
 
-// brokenNode has a bug in everything that it does.
+// brokenNode panics in almost every method, because its embedded Backend is nil.
 type brokenNode struct{ Backend }
 
 func (brokenNode) ID() string           { return "n1" }
 func (brokenNode) Applied() lease.Entry { return lease.Entry{Index: 1, Term: 1} }
 
-// playBugs has a server with a bug behind it, and one that has forgotten events.
-func playBugs(t *testing.T) []answered {
+// playBugs collects the responses of a server whose backend panics, and of a server that has
+// discarded events.
+func playBugs(t *testing.T) []recordedResponse {
 	x := &scene{t: t}
 	broken := newServer(t, brokenNode{})
 	broken.log = hclog.NewNullLogger() // the stacks are of no interest
 	broken.cachedClusterIDs.Store(&clusterIDs{cluster: []string{"c1"}})
 	for call, body := range everyCall() {
 		if slices.Contains([]string{"GET /livez", "GET /openapi.yaml"}, call) {
-			continue // they do not ask the node
+			continue // these routes do not use the backend
 		}
-		if a := x.ask(broken, request(call, body)); a.status != 500 {
-			t.Errorf("%s of a broken node: got %d", call, a.status)
+		if a := x.record(broken, request(call, body)); a.status != 500 {
+			t.Errorf("%s on a broken node: got %d, want 500", call, a.status)
 		}
 	}
 	b := newEventBackend(t)
 	b.restore(t, 100)
-	x.ask(newServer(t, b), request("GET /v1/events?since=0", ""))
+	x.record(newServer(t, b), request("GET /v1/events?since=0", ""))
 	return x.answers
 }

@@ -17,55 +17,54 @@ import (
 	"leasehold/strictjson"
 )
 
-// The description says what the code does, as far as that can be read off the
-// code: routes, parameters, and the fields and bounds of requests.
-// TestOpenAPI_EveryAnswer compares it with what nodes really answer.
+// openapi.yaml agrees with what can be read from the code: the routes, the parameters, and the
+// fields and bounds of requests. TestOpenAPI_EveryResponse compares it with real responses.
 func TestOpenAPI(t *testing.T) {
-	for _, fault := range described(t).faults(t) {
-		t.Error(fault)
+	for _, mismatch := range described(t).mismatches(t) {
+		t.Error(mismatch)
 	}
 }
 
-// Every node serves the description.
+// Every node serves openapi.yaml.
 func TestOpenAPI_IsServed(t *testing.T) {
 	w := do(t, newServer(t, newFake()), "GET", "/openapi.yaml", "")
 	if w.Code != 200 || w.Header().Get("Content-Type") != "application/yaml" || w.Body.String() != openAPISpec {
-		t.Errorf("got %d %s and %d bytes", w.Code, w.Header().Get("Content-Type"), w.Body.Len())
+		t.Errorf("got %d %s and %d bytes, want 200 with the embedded YAML", w.Code, w.Header().Get("Content-Type"), w.Body.Len())
 	}
-	checkPlace(t, w.Header())
+	checkNodeHeaders(t, w.Header())
 }
 
-// faults lists everything in which the description and the code differ.
-func (d *document) faults(t testing.TB) (all []string) {
+// mismatches lists every difference between openapi.yaml and the code.
+func (d *document) mismatches(t testing.TB) (all []string) {
 	for _, check := range []func(testing.TB, *document) []string{
-		routeFaults, parameterFaults, requestFaults, exampleFaults,
+		routeMismatches, parameterMismatches, requestMismatches, exampleMismatches,
 	} {
 		all = append(all, check(t, d)...)
 	}
 	return all
 }
 
-// differ says what is in one list and not in the other.
-func differ(what string, described, actual []string) (faults []string) {
+// differ reports the items that are in only one of the two lists.
+func differ(what string, described, actual []string) (mismatches []string) {
 	for _, x := range described {
 		if !slices.Contains(actual, x) {
-			faults = append(faults, fmt.Sprintf("%s: %q is described and does not exist", what, x))
+			mismatches = append(mismatches, fmt.Sprintf("%s: %q is described and does not exist", what, x))
 		}
 	}
 	for _, x := range actual {
 		if !slices.Contains(described, x) {
-			faults = append(faults, fmt.Sprintf("%s: %q exists and is not described", what, x))
+			mismatches = append(mismatches, fmt.Sprintf("%s: %q exists and is not described", what, x))
 		}
 	}
-	return faults
+	return mismatches
 }
 
-// keyOf is how the description names a route.
+// keyOf returns the name of a route as openapi.yaml spells it.
 func keyOf(rt route) string {
 	return rt.method + " " + strings.NewReplacer("...", "", "{$}", "").Replace(rt.pattern)
 }
 
-func routeFaults(_ testing.TB, d *document) []string {
+func routeMismatches(_ testing.TB, d *document) []string {
 	var actual []string
 	for _, rt := range routes {
 		actual = append(actual, keyOf(rt)+" "+rt.role.String())
@@ -77,8 +76,7 @@ func routeFaults(_ testing.TB, d *document) []string {
 	return differ("calls", described, actual)
 }
 
-// boundsOf the schemas of numbers and texts, by the names of fields and
-// parameters.
+// These maps have the bounds of integers and strings, by the name of the field or parameter.
 var (
 	intBoundsOf = map[string]strictjson.Bounds{
 		"ttl_ms": defaultTTL, "wait_ms": decode.WaitBounds, "lock_delay_ms": decode.LockDelayBounds, "token": decode.AnyToken, "reclaim_token": decode.AnyToken, "slots": decode.SlotsBounds,
@@ -86,7 +84,7 @@ var (
 		"jitter_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())}, "percent": {Min: 1, Max: 200}, "for_ms": logLevelBounds, "count": {Min: 1, Max: faults.MaxCount}, "index": {Min: 1, Max: 1<<53 - 1},
 		"limit": {Min: 1, Max: cluster.MaxPage}, "since": decode.AnyIndex, "from": decode.AnyIndex, "Last-Event-ID": decode.AnyIndex, decode.UnrenewedHeader: decode.AnyIndex,
 	}
-	// ownBoundsOf has the parameters whose name means something else in other calls.
+	// ownBoundsOf overrides intBoundsOf for parameters that have a different meaning on one route.
 	ownBoundsOf  = map[string]map[string]strictjson.Bounds{"GET " + tracePath: {"after": decode.AnyIndex, "limit": traceLimit}}
 	textBoundsOf = map[string][2]int{
 		"name": {1, lease.MaxNameLen}, "lease": {1, lease.MaxNameLen}, "prefix": {0, lease.MaxNameLen}, "after": {0, lease.MaxNameLen},
@@ -100,12 +98,13 @@ const (
 	maxPeers = faults.MaxPeers
 )
 
-// boundFaults compares the bounds of what a client sends.
-func boundFaults(d *document, where, name string, schema map[string]any) (faults []string) {
+// boundMismatches compares the bounds in the schema of a field or parameter with the bounds in the
+// code.
+func boundMismatches(d *document, where, name string, schema map[string]any) (mismatches []string) {
 	s := d.resolved(schema)
 	check := func(keyword string, want any) {
 		if got := fmt.Sprint(s[keyword]); got != fmt.Sprint(want) && (s[keyword] != nil || fmt.Sprint(want) != "0") {
-			faults = append(faults, fmt.Sprintf("%s: %s of %s is %s, want %v", where, keyword, name, got, want))
+			mismatches = append(mismatches, fmt.Sprintf("%s: %s of %s is %s, want %v", where, keyword, name, got, want))
 		}
 	}
 	i, isInt := intBoundsOf[name]
@@ -123,7 +122,7 @@ func boundFaults(d *document, where, name string, schema map[string]any) (faults
 		check("type", "integer")
 		check("minimum", -maxShift)
 		check("maximum", maxShift)
-	case name == "fault", name == "direction", name == "level", name == "action": // words from a list
+	case name == "fault", name == "direction", name == "level", name == "action": // enums
 	case name == "peers":
 		check("type", "array")
 		check("minItems", 1)
@@ -133,13 +132,13 @@ func boundFaults(d *document, where, name string, schema map[string]any) (faults
 		check("minItems", 1)
 		check("maxItems", lease.MaxRenewals)
 		items := d.resolved(s["items"].(map[string]any))
-		return append(faults, bodyFaults(d, where+": renewals", items, decode.RenewalFields)...)
+		return append(mismatches, bodyMismatches(d, where+": renewals", items, decode.RenewalFields)...)
 	case name == "calls":
 		check("type", "array")
 		check("minItems", 1)
 		check("maxItems", wire.MaxCalls)
 		items := d.resolved(s["items"].(map[string]any))
-		return append(faults, bodyFaults(d, where+": calls", items, decode.CallFields)...)
+		return append(mismatches, bodyMismatches(d, where+": calls", items, decode.CallFields)...)
 	case name == "acquire", name == "renew", name == "release": // the bodies of other calls
 	case name == "consistency":
 		return differ(where+": consistency", texts(s["enum"]), []string{string(cluster.Linearizable), string(cluster.Stale)})
@@ -154,10 +153,10 @@ func boundFaults(d *document, where, name string, schema map[string]any) (faults
 		check("minLength", text[0])
 		check("maxLength", text[1])
 	}
-	return faults
+	return mismatches
 }
 
-func parameterFaults(_ testing.TB, d *document) (faults []string) {
+func parameterMismatches(_ testing.TB, d *document) (mismatches []string) {
 	for _, rt := range routes {
 		o := d.operations[keyOf(rt)]
 		if o == nil {
@@ -178,14 +177,14 @@ func parameterFaults(_ testing.TB, d *document) (faults []string) {
 		if rt.pattern == renewPath {
 			actual = append(actual, "header "+decode.UnrenewedHeader)
 		}
-		faults = append(faults, differ(keyOf(rt)+": parameters", slices.Collect(maps.Keys(o.parameters)), actual)...)
-		faults = append(faults, differ(keyOf(rt)+": required parameters", o.required, required)...)
+		mismatches = append(mismatches, differ(keyOf(rt)+": parameters", slices.Collect(maps.Keys(o.parameters)), actual)...)
+		mismatches = append(mismatches, differ(keyOf(rt)+": required parameters", o.required, required)...)
 		for name, schema := range o.parameters {
 			_, name, _ := strings.Cut(name, " ")
-			faults = append(faults, boundFaults(d, keyOf(rt), name, schema)...)
+			mismatches = append(mismatches, boundMismatches(d, keyOf(rt), name, schema)...)
 		}
 	}
-	// What a parameter is worth that is not there.
+	// Compare the default values of parameters.
 	size, _ := new(call).pageSize()
 	from, _ := new(call).integer("from", decode.AnyIndex, 0)
 	as, _ := new(call).consistency()
@@ -193,15 +192,15 @@ func parameterFaults(_ testing.TB, d *document) (faults []string) {
 		call, name, _ := strings.Cut(key, " query ")
 		if o := d.operations[call]; o != nil {
 			if got := d.resolved(o.parameters["query "+name])["default"]; fmt.Sprint(got) != fmt.Sprint(want) {
-				faults = append(faults, fmt.Sprintf("%s: the default is %v, want %v", key, got, want))
+				mismatches = append(mismatches, fmt.Sprintf("%s: the default is %v, want %v", key, got, want))
 			}
 		}
 	}
-	return faults
+	return mismatches
 }
 
-// requestTypes are the bodies of requests: the fields that the decoders know, and
-// the type that clients use.
+// requestTypes describes the body of each route: the fields that its decoder knows, the name of its
+// schema, and the decoder.
 var requestTypes = map[string]struct {
 	fields strictjson.Fields
 	schema string
@@ -230,20 +229,20 @@ var requestTypes = map[string]struct {
 	}},
 }
 
-// faultFields are those of all kinds of faults together.
+// faultFields is the union of the fields of all kinds of faults.
 var faultFields = strictjson.Fields{
 	Names:    []string{"fault", "duration_ms", "peers", "direction", "delay_ms", "jitter_ms", "percent", "count", "path", "shift_ms", "index"},
 	Required: 2,
 }
 
-func requestFaults(_ testing.TB, d *document) (faults []string) {
+func requestMismatches(_ testing.TB, d *document) (mismatches []string) {
 	for key, o := range d.operations {
 		request, takes := requestTypes[key]
 		if takes != (o.method != "GET" && o.method != "DELETE" && o.path != timeoutPath && o.path != compactPath) {
-			faults = append(faults, fmt.Sprintf("%s: this test does not know its body", key))
+			mismatches = append(mismatches, fmt.Sprintf("%s: this test does not know its body", key))
 		}
 		if takes != (o.body != nil) {
-			faults = append(faults, fmt.Sprintf("%s: a body is described: %v, want %v", key, o.body != nil, takes))
+			mismatches = append(mismatches, fmt.Sprintf("%s: a body is described: %v, want %v", key, o.body != nil, takes))
 		}
 		if !takes {
 			continue
@@ -251,29 +250,29 @@ func requestFaults(_ testing.TB, d *document) (faults []string) {
 		schema := d.node("components", "schemas", request.schema)
 		at := []string{"paths", o.path, strings.ToLower(o.method), "requestBody"}
 		if ref := d.node(append(at, "content", "application/json", "schema")...)["$ref"]; ref != "#/components/schemas/"+request.schema || d.node(at...)["required"] != true {
-			faults = append(faults, fmt.Sprintf("%s: its body is %v, want a required %s", key, ref, request.schema))
+			mismatches = append(mismatches, fmt.Sprintf("%s: its body is %v, want a required %s", key, ref, request.schema))
 		}
-		faults = append(faults, bodyFaults(d, key, schema, request.fields)...)
+		mismatches = append(mismatches, bodyMismatches(d, key, schema, request.fields)...)
 	}
-	return faults
+	return mismatches
 }
 
-// bodyFaults compares the schema of an object with the fields that its decoder
+// bodyMismatches compares the schema of an object with the fields that its decoder
 // knows.
-func bodyFaults(d *document, where string, schema map[string]any, known strictjson.Fields) (faults []string) {
+func bodyMismatches(d *document, where string, schema map[string]any, known strictjson.Fields) (mismatches []string) {
 	properties, _ := schema["properties"].(map[string]any)
-	faults = append(faults, differ(where+": fields", slices.Collect(maps.Keys(properties)), known.Names)...)
-	faults = append(faults, differ(where+": required fields", texts(schema["required"]), known.Names[:known.Required])...)
+	mismatches = append(mismatches, differ(where+": fields", slices.Collect(maps.Keys(properties)), known.Names)...)
+	mismatches = append(mismatches, differ(where+": required fields", texts(schema["required"]), known.Names[:known.Required])...)
 	if schema["additionalProperties"] != false {
-		faults = append(faults, where+": other fields are refused, which is not described")
+		mismatches = append(mismatches, where+": other fields are refused, which is not described")
 	}
 	for name, property := range properties {
-		faults = append(faults, boundFaults(d, where, name, property.(map[string]any))...)
+		mismatches = append(mismatches, boundMismatches(d, where, name, property.(map[string]any))...)
 	}
-	return faults
+	return mismatches
 }
 
-// codes lists those that are described, each with its status.
+// codes lists the described error codes as "STATUS CODE".
 func (d *document) codes() (all []string) {
 	d.eachReply(func(_ string, status int, r *reply) {
 		for _, code := range r.codes {
@@ -294,14 +293,14 @@ func (d *document) eachReply(do func(where string, status int, r *reply)) {
 	}
 }
 
-// exampleFaults checks that each example matches its schema.
-func exampleFaults(_ testing.TB, d *document) (faults []string) {
+// exampleMismatches checks that each example matches its schema.
+func exampleMismatches(_ testing.TB, d *document) (mismatches []string) {
 	d.eachReply(func(where string, _ int, r *reply) {
 		for name, example := range r.examples {
 			if r.schema == nil || r.schema.Validate(example.(map[string]any)["value"]) != nil {
-				faults = append(faults, fmt.Sprintf("%s: the example %s is not as described", where, name))
+				mismatches = append(mismatches, fmt.Sprintf("%s: the example %s is not as described", where, name))
 			}
 		}
 	})
-	return faults
+	return mismatches
 }

@@ -16,8 +16,8 @@ import (
 	"leasehold/internal/overload"
 )
 
-// occupyTurns makes the line for the processor long and slow. The line lasts for a few seconds, and
-// the returned function waits for its end.
+// occupyTurns overloads the server by queuing a few seconds of work in s.turns. The returned
+// function waits until that queue is empty.
 func occupyTurns(s *Server) (wait func()) {
 	var work sync.WaitGroup
 	for range 100 * runtime.GOMAXPROCS(0) {
@@ -27,8 +27,8 @@ func occupyTurns(s *Server) (wait func()) {
 	return work.Wait
 }
 
-// playOverload collects the refusals of an overloaded node for TestOpenAPI_EveryAnswer.
-func playOverload(t *testing.T) []answered {
+// playOverload collects the refusals of an overloaded node for TestOpenAPI_EveryResponse.
+func playOverload(t *testing.T) []recordedResponse {
 	x := &scene{t: t}
 	b := newFake()
 	b.err = &cluster.Unavailable{Reason: overload.Code, Detail: "too many requests"}
@@ -37,9 +37,9 @@ func playOverload(t *testing.T) []answered {
 	calls := everyCall()
 	calls["GET /v1/trace"] = ""
 	delete(calls, "GET /readyz")  // It has a code of its own.
-	delete(calls, "GET /metrics") // It would wait for the end of the line.
+	delete(calls, "GET /metrics") // It would wait until the queue is empty.
 	for call, body := range calls {
-		x.ask(s, request(call, body))
+		x.record(s, request(call, body))
 	}
 	return x.answers
 }
@@ -55,12 +55,12 @@ func TestOverload_BulkRoutesAreRefusedWhileHoldersAreServed(t *testing.T) {
 			kubeLeases: 503, kubeLeases + "?watch=true": 503,
 			"/v1/status": 200, "/livez": 200, "/v1/leases/job": 200, kubeLeases + "/job": 404,
 		} {
-			w := askPage(s, http.MethodGet, target, "")
+			w := doUnchecked(s, http.MethodGet, target, "")
 			if retry := w.Header().Get("Retry-After"); w.Code != want || want == 503 && retry != "1" {
 				t.Errorf("GET %s: got %d with Retry-After %q, want %d: %s", target, w.Code, retry, want, w.Body)
 			}
 		}
-		if w := askPage(s, http.MethodPost, "/v1/acquire", `{"name":"job","holder":"h","ttl_ms":5000}`); w.Code != 200 {
+		if w := doUnchecked(s, http.MethodPost, "/v1/acquire", `{"name":"job","holder":"h","ttl_ms":5000}`); w.Code != 200 {
 			t.Errorf("an acquire got %d: %s", w.Code, w.Body)
 		}
 		if took := time.Since(began); took >= overload.LongTurn {
@@ -69,7 +69,8 @@ func TestOverload_BulkRoutesAreRefusedWhileHoldersAreServed(t *testing.T) {
 	})
 }
 
-// A response that was admitted just before the line formed must not compete with the holders.
+// A response that was admitted just before the overload began still waits for its turn, so that it
+// does not compete with the holders' requests.
 func TestOverload_AdmittedResponsesWaitForTheirTurn(t *testing.T) {
 	for _, target := range []string{"/v1/leases", "/v1/snapshot", "/metrics", "/apis/coordination.k8s.io/v1/leases"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -78,7 +79,7 @@ func TestOverload_AdmittedResponsesWaitForTheirTurn(t *testing.T) {
 				s.turns.Take(time.Second)
 			}
 			began := time.Now()
-			askPage(s, http.MethodGet, target, "")
+			doUnchecked(s, http.MethodGet, target, "")
 			if took := time.Since(began); took != time.Second {
 				t.Errorf("GET %s took %v, although the next turn was free after 1s", target, took)
 			}
@@ -97,7 +98,7 @@ func (w slowWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestOverload_WatchersThatReadSlowlyAreNoOverload(t *testing.T) {
+func TestOverload_SlowWatchersDoNotCauseOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
 		var watchers sync.WaitGroup
@@ -112,9 +113,9 @@ func TestOverload_WatchersThatReadSlowlyAreNoOverload(t *testing.T) {
 			})
 		}
 		for i := range 50 {
-			askPage(s, http.MethodPost, "/v1/acquire", fmt.Sprintf(`{"name":"job%d","holder":"h","ttl_ms":5000}`, i))
+			doUnchecked(s, http.MethodPost, "/v1/acquire", fmt.Sprintf(`{"name":"job%d","holder":"h","ttl_ms":5000}`, i))
 			time.Sleep(20 * time.Millisecond)
-			if w := askPage(s, http.MethodGet, "/v1/leases", ""); w.Code != http.StatusOK {
+			if w := doUnchecked(s, http.MethodGet, "/v1/leases", ""); w.Code != http.StatusOK {
 				t.Fatalf("a list got %d after %d events: %s", w.Code, i+1, w.Body)
 			}
 		}

@@ -20,7 +20,7 @@ import (
 	"leasehold/strictjson"
 )
 
-// refusal is what a node makes of a command that an entry refused.
+// refusal returns the error that a node returns when the lease table refuses a command.
 func refusal(ended *lease.Ended, l *lease.Lease, ev lease.Event) *cluster.Refusal {
 	ev.Kind = lease.KindRefused
 	out := newFake().outcome
@@ -37,10 +37,10 @@ func withRetry(e *cluster.Refusal, after time.Duration) *cluster.Refusal {
 var errorTable = []struct {
 	err    error
 	status int
-	want   wire.Problem // Code and what else it must have, besides Detail and Lease
+	want   wire.Problem // the expected fields, other than Detail and Lease
 	says   []string
 	retry  string // the Retry-After header
-	index  string // X-Leasehold-Index: the entry's own is 20, else what is applied
+	index  string // X-Leasehold-Index: 20 for the refused entry, otherwise the applied index
 	lease  lease.State
 }{
 	{
@@ -113,7 +113,7 @@ var errorTable = []struct {
 		err:    &cluster.Unknown{Cause: errors.New("leadership lost while committing log")},
 		status: 504, want: wire.Problem{Code: "outcome_unknown"}, says: []string{"leadership lost", "same request_id"}, index: "40",
 	},
-	{ // an unknown outcome is never taken for its cause
+	{ // an unknown outcome is never reported as its cause
 		err:    &cluster.Unknown{Cause: fmt.Errorf("gave up: %w", context.Canceled)},
 		status: 504, want: wire.Problem{Code: "outcome_unknown"}, index: "40",
 	},
@@ -121,14 +121,14 @@ var errorTable = []struct {
 		err:    &cluster.Unknown{Cause: &cluster.Unavailable{Reason: cluster.NoLeader}},
 		status: 504, want: wire.Problem{Code: "outcome_unknown"}, index: "40",
 	},
-	// No client causes these: a node that returns them has a bug.
+	// No client can cause these errors. A node that returns them has a bug.
 	{err: lease.ErrRenewed, status: 500, want: wire.Problem{Code: "internal"}, index: "40"},
 	{err: errors.New("the disk is full"), status: 500, want: wire.Problem{Code: "internal"}, says: []string{"disk"}, index: "40"},
 	{err: context.DeadlineExceeded, status: 500, want: wire.Problem{Code: "internal"}, index: "40"},
 }
 
-// Every error of a backend has its status, its code and its words, on every
-// call; an acquire's names the request id in any case.
+// Every backend error maps to its status, code and detail on every route. The problem for an
+// acquire always includes the request ID.
 func TestServer_Errors(t *testing.T) {
 	for _, tc := range errorTable {
 		t.Run(fmt.Sprintf("%T %v", tc.err, tc.err), func(t *testing.T) {
@@ -139,7 +139,7 @@ func TestServer_Errors(t *testing.T) {
 			p := problemIn(t, w)
 			for _, part := range tc.says {
 				if !strings.Contains(p.Detail, part) {
-					t.Errorf("the detail %q does not say %q", p.Detail, part)
+					t.Errorf("the detail %q does not contain %q", p.Detail, part)
 				}
 			}
 			if got := w.Header().Get("Retry-After"); got != tc.retry {
@@ -183,9 +183,8 @@ func TestProblem_DetailDoesNotRepeatTheCode(t *testing.T) {
 	}
 }
 
-// Each row of the table is reached by some error, and only the last one by an
-// error that nobody knows.
-func TestTable_EachRowIsUsed(t *testing.T) {
+// Every row of problemTable is the first match for some error, so no row is unreachable.
+func TestProblemTable_EachRowIsReachable(t *testing.T) {
 	errs := []error{
 		&plaintextError{}, kubeapi.ErrNotFound,
 		fmt.Errorf("%w: x", errUnauthenticated), fmt.Errorf("%w: x", errForbidden), fmt.Errorf("%w: x", errNotFound), &methodError{}, fmt.Errorf("%w: x", errBodyTimeout),
@@ -218,7 +217,7 @@ func TestTable_EachRowIsUsed(t *testing.T) {
 	}
 }
 
-// A redirect keeps the whole request URI and adds where it came from.
+// A redirect keeps the whole request URI, and adds the redirecting node as the via parameter.
 func TestServer_Redirect(t *testing.T) {
 	b := newFake()
 	b.err = &cluster.NotLeader{Leader: cluster.Peer{ID: "n2", Address: "h2:2"}}
@@ -239,15 +238,16 @@ func TestServer_Redirect(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The leader understands it, and if it is none, does not send it on.
+		// The next node accepts that URI. If it is not the leader either, it does not redirect
+		// again.
 		w = do(t, s, "GET", to.RequestURI(), "")
 		if p := problemIn(t, w); p.Code != "no_leader" || w.Code != 503 || w.Header().Get("Retry-After") != "1" || w.Header().Get("Location") != "" {
-			t.Errorf("%s: the second hop got %+v", target, p)
+			t.Errorf("%s: the second hop got %+v, want 503 no_leader without a redirect", target, p)
 		}
 	}
 	w := do(t, s, "POST", "/v1/acquire?request_id=r1", acquireBody)
 	if got := w.Header().Get("Location"); w.Code != 307 || got != "http://h2:2/v1/acquire?request_id=r1&via=n%201%26%2B" {
-		t.Errorf("acquire: got %d to %q", w.Code, got)
+		t.Errorf("acquire: got %d to %q, want a 307 that keeps the request ID", w.Code, got)
 	}
 }
 
@@ -256,11 +256,11 @@ func TestServer_Redirect_EscapesAnIPv6Zone(t *testing.T) {
 	b.err = &cluster.NotLeader{Leader: cluster.Peer{ID: "n2", Address: "[fe80::1%eth0]:8001"}}
 	to, err := url.Parse(do(t, newServer(t, b), "GET", "/v1/leases/a", "").Header().Get("Location"))
 	if err != nil || to.Host != "[fe80::1%eth0]:8001" {
-		t.Errorf("got %v, %v", to, err)
+		t.Errorf("the Location parses as %v, %v, want the leader's host with its zone", to, err)
 	}
 }
 
-// curl -L and Go's client both repeat a POST with its body at the new address.
+// A client that follows the redirect repeats the POST with its body at the leader.
 func TestServer_RedirectIsFollowed(t *testing.T) {
 	leader, follower := newFake(), newFake()
 	to := httptest.NewServer(newServer(t, leader).http.Handler)
@@ -275,7 +275,7 @@ func TestServer_RedirectIsFollowed(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != 200 || len(leader.calls) != 1 || !reflect.DeepEqual(leader.calls, follower.calls) {
-		t.Errorf("got %d; the leader was asked %v, the follower %v", resp.StatusCode, leader.calls, follower.calls)
+		t.Errorf("got %d; the leader received %v and the follower %v, want 200 and the same call at both", resp.StatusCode, leader.calls, follower.calls)
 	}
 }
 
@@ -286,15 +286,15 @@ func TestServer_NotReady(t *testing.T) {
 	s := newServer(t, b)
 	w := do(t, s, "GET", "/readyz", "")
 	if p := problemIn(t, w); w.Code != 503 || p.Code != "not_ready" || !strings.Contains(p.Detail, "no leader is known") {
-		t.Errorf("got %+v", p)
+		t.Errorf("/readyz: got %+v, want 503 not_ready with the cause", p)
 	}
 	if w := do(t, s, "GET", "/livez", ""); w.Code != 200 {
-		t.Errorf("/livez: got %d", w.Code)
+		t.Errorf("/livez: got %d, want 200", w.Code)
 	}
 }
 
-// A page of another origin cannot change a lease; reading is harmless, and
-// programs and the node's own page may do both.
+// A web page of another origin cannot change a lease. Programs and the node's own web UI can. The
+// origin check does not apply to GET, which is harmless.
 func TestServer_CrossOrigin(t *testing.T) {
 	for _, tc := range []struct {
 		method, header, value string
@@ -318,24 +318,25 @@ func TestServer_CrossOrigin(t *testing.T) {
 		}
 		if tc.want == 403 {
 			if p := problemIn(t, w); p.Code != "forbidden" {
-				t.Errorf("code is %s", p.Code)
+				t.Errorf("the code is %s, want forbidden", p.Code)
 			}
 		}
 	}
 }
 
-// A panic costs one request its answer, and no more.
+// A panic turns one request into a 500 that does not reveal the panic's value. Later requests
+// succeed.
 func TestServer_Panic(t *testing.T) {
 	b := newFake()
 	b.before = func(context.Context) { panic("boom") }
 	s := newServer(t, b)
 	p := problemIn(t, do(t, s, "POST", "/v1/acquire", acquireBody))
 	if p.Status != 500 || p.Code != "internal" || strings.Contains(p.Detail, "boom") {
-		t.Errorf("got %+v", p)
+		t.Errorf("got %+v, want 500 internal without the panic's value", p)
 	}
 	b.before = nil
 	if w := do(t, s, "POST", "/v1/acquire", acquireBody); w.Code != 200 {
-		t.Errorf("afterwards: got %d", w.Code)
+		t.Errorf("the request after the panic got %d, want 200", w.Code)
 	}
 }
 

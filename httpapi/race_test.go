@@ -4,6 +4,6 @@ package httpapi
 
 import "runtime"
 
-// The race detector may crash when timers of one bubble fire on two threads at
-// once; see package clustertest.
+// The race detector may crash when the timers of one synctest bubble fire on two threads
+// concurrently. See package clustertest.
 func init() { runtime.GOMAXPROCS(1) }

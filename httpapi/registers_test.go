@@ -16,7 +16,7 @@ import (
 	"leasehold/utf8text"
 )
 
-// fakeRegister was last written to by token 12, at the entry 20.
+// fakeRegister has its last accepted write at index 20, with token 12.
 var fakeRegister = &lease.Register{
 	Name: "config/a", Value: "v", HighestToken: 12, Accepted: 2, Refused: 1,
 	Writes: []lease.RegisterWrite{
@@ -33,8 +33,7 @@ func newRegisterFake() *fakeBackend {
 	return b
 }
 
-// A write reaches the backend as it was sent, and its answer says whether
-// anything was checked.
+// A write reaches the backend unchanged, and its response says whether it was fenced by a token.
 func TestServer_PutRegister(t *testing.T) {
 	b := newRegisterFake()
 	s := newServer(t, b)
@@ -54,12 +53,12 @@ func TestServer_PutRegister(t *testing.T) {
 		lease.Write{Register: "a", Value: full},
 	}
 	if !reflect.DeepEqual(b.calls, want) {
-		t.Errorf("the backend was asked\n%+v, want\n%+v", b.calls, want)
+		t.Errorf("the backend received\n%+v, want\n%+v", b.calls, want)
 	}
 }
 
-// A read shows the register and its latest writes; one that was never written to
-// is all zeros.
+// A read returns the register and its latest writes. A register that was never written has zero
+// values.
 func TestServer_GetRegister(t *testing.T) {
 	b := newRegisterFake()
 	s := newServer(t, b)
@@ -81,11 +80,11 @@ func TestServer_GetRegister(t *testing.T) {
 		[]any{"register", "b", cluster.Stale},
 	}
 	if !reflect.DeepEqual(b.calls, want) {
-		t.Errorf("the backend was asked %v, want %v", b.calls, want)
+		t.Errorf("the backend received %v, want %v", b.calls, want)
 	}
 }
 
-// writeRefusal is what a node makes of a write that an entry refused.
+// writeRefusal returns the error that a node returns when the lease table refuses a write.
 func writeRefusal(cause error, ended *lease.Ended, token, other uint64) *cluster.Refusal {
 	out := newRegisterFake().outcome
 	out.Result.Err, out.Result.Ended = cause, ended
@@ -93,14 +92,14 @@ func writeRefusal(cause error, ended *lease.Ended, token, other uint64) *cluster
 	return &cluster.Refusal{Outcome: out}
 }
 
-// A refused write says which rule it broke, what was seen instead and, if a lease
-// was to guard it, how its grant ended.
+// The problem for a refused write names the rule that it broke and the highest token. If a lease
+// guarded the write, the problem also says how the grant ended.
 func TestServer_PutRegister_Errors(t *testing.T) {
 	revoked := &lease.Ended{Name: "jobs/a", Token: 9, Holder: "g", How: lease.Revoked, Reason: "stuck since noon", Index: 11}
 	for _, tc := range []struct {
 		err    error
 		status int
-		want   wire.Problem // Code and what else it must have
+		want   wire.Problem // the expected fields, other than Detail
 		says   []string
 		index  string
 	}{
@@ -119,7 +118,7 @@ func TestServer_PutRegister_Errors(t *testing.T) {
 			want: wire.Problem{Code: "stale_token", HighestToken: 12},
 			says: []string{"no such grant", "token 99"}, index: "20",
 		},
-		{ // to repeat it would write a second time
+		{ // a retry would write a second time
 			err: &cluster.Unknown{Cause: errors.New("leadership lost")}, status: 504,
 			want: wire.Problem{Code: "outcome_unknown"}, says: []string{"leadership lost", "read the register", "would write a second time"}, index: "40",
 		},
@@ -139,11 +138,11 @@ func TestServer_PutRegister_Errors(t *testing.T) {
 			p := problemIn(t, w)
 			for _, part := range tc.says {
 				if !strings.Contains(p.Detail, part) {
-					t.Errorf("the detail %q does not say %q", p.Detail, part)
+					t.Errorf("the detail %q does not contain %q", p.Detail, part)
 				}
 			}
 			if strings.Contains(p.Detail, "request_id") || w.Header().Get("Retry-After") != "" {
-				t.Errorf("the detail %q or Retry-After %q is of another call", p.Detail, w.Header().Get("Retry-After"))
+				t.Errorf("got the detail %q and Retry-After %q, want no mention of request_id and no Retry-After", p.Detail, w.Header().Get("Retry-After"))
 			}
 			if got := w.Header().Get("X-Leasehold-Index"); got != tc.index {
 				t.Errorf("X-Leasehold-Index is %s, want %s", got, tc.index)
@@ -156,7 +155,7 @@ func TestServer_PutRegister_Errors(t *testing.T) {
 	}
 }
 
-// A redirected write stays a PUT with its body, as curl -L and Go's client see it.
+// A client that follows the redirect repeats the PUT with its body at the leader.
 func TestServer_PutRegister_RedirectIsFollowed(t *testing.T) {
 	leader, follower := newRegisterFake(), newRegisterFake()
 	to := httptest.NewServer(newServer(t, leader).http.Handler)
@@ -177,11 +176,11 @@ func TestServer_PutRegister_RedirectIsFollowed(t *testing.T) {
 		t.Error(err)
 	}
 	if resp.StatusCode != 200 || len(leader.calls) != 1 || !reflect.DeepEqual(leader.calls, follower.calls) {
-		t.Errorf("got %d; the leader was asked %v, the follower %v", resp.StatusCode, leader.calls, follower.calls)
+		t.Errorf("got %d; the leader received %v and the follower %v, want 200 and the same call at both", resp.StatusCode, leader.calls, follower.calls)
 	}
 }
 
-// A page of another origin can neither write to a register nor revoke.
+// A web page of another origin can neither write to a register nor revoke a lease.
 func TestServer_CrossOrigin_RegistersAndRevoke(t *testing.T) {
 	for _, tc := range []struct{ method, path, body string }{
 		{"PUT", "/v1/registers/a", `{"value":"v"}`},
@@ -192,14 +191,14 @@ func TestServer_CrossOrigin_RegistersAndRevoke(t *testing.T) {
 		r.Header.Set("Origin", "http://evil.example")
 		w := recorded(newServer(t, b), r)
 		if p := problemIn(t, w); w.Code != 403 || p.Code != "forbidden" || len(b.calls) != 0 {
-			t.Errorf("%s: got %d %+v, calls %v", tc.path, w.Code, p, b.calls)
+			t.Errorf("%s: got %d %+v and the backend calls %v, want 403 and no calls", tc.path, w.Code, p, b.calls)
 		}
 	}
 }
 
-// Nothing that is not exactly as documented reaches the backend: each field of
-// the new calls absent, null, of each wrong type, and out of bounds.
-func TestServer_HostileRegistersAndRevoke(t *testing.T) {
+// An invalid register write or revoke never reaches the backend. Each field is tried missing, null,
+// with wrong types and out of bounds.
+func TestServer_RejectsInvalidRegisterAndRevokeRequests(t *testing.T) {
 	const put, revoke = "PUT /v1/registers/a", "POST /v1/revoke"
 	good := map[string]string{
 		put:    `{"value":"v","token":1,"lease":"jobs/a"}`,
@@ -211,8 +210,8 @@ func TestServer_HostileRegistersAndRevoke(t *testing.T) {
 	}
 	text := []string{`null`, `1`, `true`, `{}`, `[]`, `"\ud800"`, "\"\xff\""}
 	for _, tc := range []struct {
-		call, field, stands string
-		bad                 []string
+		call, field, validValue string
+		bad                     []string
 	}{
 		{put, "value", `"v"`, append([]string{long(lease.MaxValueLen + 1), `"` + strings.Repeat("é", lease.MaxValueLen/2) + `x"`}, text...)},
 		{put, "token", `1`, token},
@@ -224,9 +223,9 @@ func TestServer_HostileRegistersAndRevoke(t *testing.T) {
 		for _, bad := range tc.bad {
 			t.Run(tc.call+" "+tc.field+" "+utf8text.Clip(bad), func(t *testing.T) {
 				method, target, _ := strings.Cut(tc.call, " ")
-				body := strings.Replace(good[tc.call], `"`+tc.field+`":`+tc.stands, `"`+tc.field+`":`+bad, 1)
+				body := strings.Replace(good[tc.call], `"`+tc.field+`":`+tc.validValue, `"`+tc.field+`":`+bad, 1)
 				if body == good[tc.call] {
-					t.Fatal("nothing was changed")
+					t.Fatal("the test did not replace the field in the valid body")
 				}
 				checkRefused(t, method, target, body, 400, "invalid_argument", tc.field, "")
 			})
@@ -236,7 +235,7 @@ func TestServer_HostileRegistersAndRevoke(t *testing.T) {
 		{put, ``, "body", "empty"},
 		{put, `{}`, "value", "missing"},
 		{put, `{"token":1}`, "value", "missing"},
-		{put, `{"value":"v","lease":"a"}`, "token", "missing"}, // absent is not 0
+		{put, `{"value":"v","lease":"a"}`, "token", "missing"}, // a missing token is not treated as 0
 		{put, `{"value":"v","value":"w"}`, "value", "twice"},
 		{put, `{"Value":"v"}`, "Value", "did you mean"},
 		{put, `{"name":"a","value":"v"}`, "name", "not a field"},

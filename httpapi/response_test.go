@@ -14,8 +14,8 @@ import (
 	"leasehold/strictjson"
 )
 
-// checkResponse compares a whole body, byte for byte: clients of other languages
-// see bytes, not our types.
+// checkResponse compares a whole response body byte for byte, because clients in other languages
+// depend on the JSON and not on our Go types.
 func checkResponse(t *testing.T, s *Server, method, target, body, want string, index string) {
 	t.Helper()
 	w := do(t, s, method, target, body)
@@ -23,9 +23,9 @@ func checkResponse(t *testing.T, s *Server, method, target, body, want string, i
 		t.Errorf("%s %s: got %d\n%s, want\n%s", method, target, w.Code, got, want)
 	}
 	if got := w.Header().Get("Content-Type"); got != "application/json" {
-		t.Errorf("Content-Type is %q", got)
+		t.Errorf("Content-Type is %q, want application/json", got)
 	}
-	checkPlace(t, w.Header())
+	checkNodeHeaders(t, w.Header())
 	if got := w.Header().Get("X-Leasehold-Index"); got != index {
 		t.Errorf("%s %s: X-Leasehold-Index is %s, want %s", method, target, got, index)
 	}
@@ -35,8 +35,8 @@ const fakeLeaseJSON = `{"name":"jobs/a","state":"held","holder":"h","token":12,"
 	`"request_id":"r1","granted_at":"2023-11-14T22:13:20.123Z","renewed_at":"2023-11-14T22:13:21.000Z","renewals":1,"waiters":0,` +
 	`"last":{"token":9,"holder":"g","how":"expired","index":11,"why":"g did not renew it within its TTL; it expired at index 11"`
 
-// The commands reach the backend as they were sent, and the answers carry what
-// it said and the index of the entry.
+// Commands reach the backend unchanged. The responses contain the backend's result and the index of
+// the entry.
 func TestServer_Writes(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
@@ -60,24 +60,24 @@ func TestServer_Writes(t *testing.T) {
 		lease.Release{Name: "jobs/a", Holder: "h", Token: 12},
 	}
 	if !reflect.DeepEqual(b.calls, want) {
-		t.Errorf("the backend was asked\n%+v, want\n%+v", b.calls, want)
+		t.Errorf("the backend received\n%+v, want\n%+v", b.calls, want)
 	}
 }
 
-// A renew keeps what is absent apart from what is empty, and text is taken as it
-// is written, escapes and all.
+// A renewal distinguishes an empty value from a missing one, and JSON escapes in its strings are
+// decoded.
 func TestServer_RenewOptions(t *testing.T) {
 	b := newFake()
 	do(t, newServer(t, b), "POST", "/v1/renew",
 		` { "token" : 18446744073709551615 , "value" : "" , "holder" : "\u00e9\ud83d\ude00" , "name":"jobs\/a","ttl_ms":100 } `)
 	want := lease.Renew{Name: "jobs/a", Holder: "é😀", Token: 1<<64 - 1, TTL: 100 * time.Millisecond, Value: new("")}
 	if len(b.calls) != 1 || !reflect.DeepEqual(b.calls[0], want) {
-		t.Errorf("the backend was asked %+v, want %+v", b.calls, want)
+		t.Errorf("the backend received %+v, want %+v", b.calls, want)
 	}
 }
 
-// An acquire without a request id gets one before the backend sees it, another
-// one each time; one in the query will do.
+// The server generates a unique request ID for an acquire that has none. The ID may also be given
+// in the query.
 func TestServer_RequestID(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
@@ -93,11 +93,11 @@ func TestServer_RequestID(t *testing.T) {
 		ids = append(ids, id)
 	}
 	if len(ids) != 3 || ids[0] == ids[1] || !strings.HasPrefix(ids[0], "r-") || ids[2] != "mine" {
-		t.Errorf("request ids are %q", ids)
+		t.Errorf("the request IDs are %q, want two distinct generated IDs and then mine", ids)
 	}
 }
 
-// Reads pass their query on, and say what state they were made from.
+// A read passes its query to the backend, and its response says which state it was served from.
 func TestServer_Reads(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
@@ -136,12 +136,12 @@ func TestServer_Reads(t *testing.T) {
 		[]any{"requests", cluster.RequestQuery{ID: ".."}, cluster.Stale},
 	}
 	if !reflect.DeepEqual(b.calls, want) {
-		t.Errorf("the backend was asked\n%v, want\n%v", b.calls, want)
+		t.Errorf("the backend received\n%v, want\n%v", b.calls, want)
 	}
 }
 
-// The node's own calls say what the node says; their place in the log is what
-// it has applied.
+// The routes about the node itself return the backend's status, and report the applied index in
+// X-Leasehold-Index.
 func TestServer_NodeCalls(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
@@ -160,11 +160,11 @@ func TestServer_NodeCalls(t *testing.T) {
 		`{"id":"n1","address":"h1:1","suffrage":"voter","reachable":true,"last_heard_ms":0,"behind":0},`+
 		`{"id":"n2","address":"h2:1","suffrage":"nonvoter","reachable":false,"waiting":"does not answer"}]}`, "40")
 	if w := do(t, s, "GET", "/version", ""); !strings.Contains(w.Body.String(), `"version":"v0","go":"go1`) {
-		t.Errorf("/version says %s", w.Body)
+		t.Errorf("/version returned %s, want the versions of leasehold and Go", w.Body)
 	}
 }
 
-// Every kind of log entry shows the fields that it has.
+// GET /v1/log shows each kind of entry with its own fields.
 func TestServer_Log(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
@@ -206,18 +206,18 @@ func TestServer_Log(t *testing.T) {
 	}, ",")+`]}`, "40")
 	want := []any{[]any{"log", uint64(0), logStep}, []any{"log", uint64(1<<64 - 1), 1}}
 	if !reflect.DeepEqual(b.calls, want) {
-		t.Errorf("the backend was asked %v, want %v", b.calls, want)
+		t.Errorf("the backend received %v, want %v", b.calls, want)
 	}
 }
 
-// The address of a node, opened without a path, names every call.
+// GET / lists every route.
 func TestServer_Welcome(t *testing.T) {
 	s := newServer(t, newFake())
 	w := do(t, s, "GET", "/", "")
 	if w.Code != 200 || w.Header().Get("Content-Type") != "text/plain; charset=utf-8" {
-		t.Fatalf("got %d %v", w.Code, w.Header())
+		t.Fatalf("got %d %v, want 200 with plain text", w.Code, w.Header())
 	}
-	checkPlace(t, w.Header())
+	checkNodeHeaders(t, w.Header())
 	for _, rt := range s.routes {
 		if path, _, _ := strings.Cut(rt.pattern, "..."); !strings.Contains(w.Body.String(), strings.TrimSuffix(path, "{$}")) {
 			t.Errorf("%s is not mentioned", rt.pattern)
@@ -229,18 +229,18 @@ func TestServer_Welcome(t *testing.T) {
 	}
 }
 
-// The content type of a request is not looked at; curl says that it is a form.
+// The server ignores the Content-Type of a request, because curl -d labels every body as a form.
 func TestServer_ContentTypeIsIgnored(t *testing.T) {
 	for _, contentType := range []string{"", "application/x-www-form-urlencoded", "text/plain", "nonsense/;;"} {
 		r, _ := http.NewRequest("POST", "http://h1:1/v1/acquire", strings.NewReader(acquireBody))
 		r.Header.Set("Content-Type", contentType)
 		if w := recorded(newServer(t, newFake()), r); w.Code != 200 {
-			t.Errorf("%q: got %d", contentType, w.Code)
+			t.Errorf("%q: got %d, want 200", contentType, w.Code)
 		}
 	}
 }
 
-// A configuration that cannot work is refused with what is wrong.
+// New rejects an invalid configuration.
 func TestConfig_Validate(t *testing.T) {
 	good := DefaultConfig()
 	good.Backend = newFake()
@@ -259,7 +259,7 @@ func TestConfig_Validate(t *testing.T) {
 			t.Errorf("%+v was accepted", c)
 		}
 	}
-	// Bounds that are no whole milliseconds are rounded inwards.
+	// Bounds that are not whole milliseconds are rounded inward.
 	want := strictjson.Bounds{What: "a whole number of milliseconds", Min: 2, Max: 3}
 	if got := decode.MillisBounds(1500*time.Microsecond, 3999*time.Microsecond); got != want {
 		t.Errorf("bounds are %v, want %v", got, want)

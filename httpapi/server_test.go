@@ -19,8 +19,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// pipeListener is a listener whose connections are pipes, so that a bubble of
-// testing/synctest holds both ends and its clock rules their deadlines.
+// pipeListener is a listener whose connections are in-memory pipes, so that both ends are inside a
+// synctest bubble and their deadlines use its clock.
 type pipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -56,8 +56,8 @@ func (l *pipeListener) dial() net.Conn {
 	return ours
 }
 
-// inBubble runs a test against a served Server in virtual time. A goroutine
-// that is left when it ends fails the test.
+// inBubble runs a test in a synctest bubble, against a running Server. The test fails if a
+// goroutine is left at the end.
 func inBubble(t *testing.T, b *fakeBackend, test func(t *testing.T, s *Server, l *pipeListener)) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := newServer(t, b), newPipeListener()
@@ -77,7 +77,7 @@ func inBubble(t *testing.T, b *fakeBackend, test func(t *testing.T, s *Server, l
 	})
 }
 
-// An acquire as it goes over the wire, whole and in one chunk.
+// These are raw HTTP requests for an acquire, with a Content-Length and with chunked encoding.
 var (
 	rawAcquire = fmt.Sprintf("POST /v1/acquire HTTP/1.1\r\nHost: h1\r\nContent-Length: %d\r\n\r\n%s",
 		len(acquireBody), acquireBody)
@@ -85,7 +85,7 @@ var (
 		len(acquireBody), acquireBody)
 )
 
-// send writes to the server, which may stop reading at any time.
+// send writes in the background, because the server may stop reading at any time.
 func send(conn net.Conn, text string) { go func() { _, _ = io.WriteString(conn, text) }() }
 
 // receive reads one response.
@@ -99,11 +99,12 @@ func receive(t *testing.T, conn net.Conn) (*http.Response, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkPlace(t, resp.Header)
+	checkNodeHeaders(t, resp.Header)
 	return resp, string(body)
 }
 
-// closedAfter waits for the server to hang up.
+// closedAfter checks that the server closes the connection after the given time, or up to a second
+// later.
 func closedAfter(t *testing.T, conn net.Conn, want time.Duration) {
 	t.Helper()
 	start := time.Now()
@@ -111,12 +112,11 @@ func closedAfter(t *testing.T, conn net.Conn, want time.Duration) {
 		t.Errorf("got %v, want the end of the connection", err)
 	}
 	if got := time.Since(start); got < want || got > want+time.Second {
-		t.Errorf("the server hung up after %v, want %v", got, want)
+		t.Errorf("the server closed the connection after %v, want %v", got, want)
 	}
 }
 
-// A body that does not arrive in 30 s is answered with 408, and the backend
-// never hears of it.
+// A request whose body does not arrive within 30 seconds gets 408, and never reaches the backend.
 func TestServer_SlowBody(t *testing.T) {
 	b := newFake()
 	inBubble(t, b, func(t *testing.T, _ *Server, l *pipeListener) {
@@ -130,19 +130,19 @@ func TestServer_SlowBody(t *testing.T) {
 				t.Fatal(err)
 			}
 			if resp.StatusCode != 408 || p.Code != "request_timeout" || !resp.Close || time.Since(start) != bodyTimeout {
-				t.Errorf("%s: got %d %s after %v", head, resp.StatusCode, p.Code, time.Since(start))
+				t.Errorf("%s: got %d %s after %v, want 408 request_timeout after %v", head, resp.StatusCode, p.Code, time.Since(start), bodyTimeout)
 			}
 			closedAfter(t, conn, 0)
 		}
 	})
 	if len(b.calls) != 0 {
-		t.Errorf("the backend was asked: %v", b.calls)
+		t.Errorf("the backend received %v, want no calls", b.calls)
 	}
 }
 
-// A body that nobody wanted does not hold the connection any longer than one
-// that somebody did.
-func TestServer_SlowBodyNotWanted(t *testing.T) {
+// The body timeout also applies if the handler does not read the body, so such a request cannot
+// hold a connection any longer.
+func TestServer_SlowUnreadBody(t *testing.T) {
 	inBubble(t, newFake(), func(t *testing.T, _ *Server, l *pipeListener) {
 		for target, status := range map[string]int{"POST /nope": 404, "PUT /v1/acquire": 405, "POST /v1//acquire": 400, "POST /v1/acquire?x=1": 400, "GET /livez": 200} {
 			conn := l.dial()
@@ -150,15 +150,15 @@ func TestServer_SlowBodyNotWanted(t *testing.T) {
 			send(conn, target+" HTTP/1.1\r\nHost: h1\r\nContent-Length: 100\r\n\r\n{")
 			resp, _ := receive(t, conn)
 			if resp.StatusCode != status || time.Since(start) > bodyTimeout {
-				t.Errorf("%s: got %d after %v", target, resp.StatusCode, time.Since(start))
+				t.Errorf("%s: got %d after %v, want %d within %v", target, resp.StatusCode, time.Since(start), status, bodyTimeout)
 			}
 			closedAfter(t, conn, 0)
 		}
 	})
 }
 
-// Silence in the header ends the connection after 10 s, silence between two
-// requests after 2 min.
+// The server closes a connection after 10 seconds without a complete header, and after 2 minutes of
+// idle time between requests.
 func TestServer_SlowHeaderAndIdle(t *testing.T) {
 	inBubble(t, newFake(), func(t *testing.T, _ *Server, l *pipeListener) {
 		conn := l.dial()
@@ -171,16 +171,16 @@ func TestServer_SlowHeaderAndIdle(t *testing.T) {
 		conn = l.dial()
 		send(conn, "POST /v1/acquire HTTP/1.1\r\nHost: h1\r\nContent-Length: 2\r\n\r\n{}")
 		receive(t, conn)
-		send(conn, "GET /livez HTTP/1.1\r\nHost: h1\r\n\r\n") // the same connection still serves
+		send(conn, "GET /livez HTTP/1.1\r\nHost: h1\r\n\r\n") // reuses the connection
 		if resp, _ := receive(t, conn); resp.StatusCode != 200 {
-			t.Errorf("got %d", resp.StatusCode)
+			t.Errorf("the second request on the connection got %d, want 200", resp.StatusCode)
 		}
 		closedAfter(t, conn, idleTimeout)
 	})
 }
 
-// The timeouts are the client's: an answer that takes ten minutes is not cut.
-func TestServer_SlowAnswer(t *testing.T) {
+// The timeouts limit only the client. The server may take ten minutes to respond.
+func TestServer_SlowResponseIsNotTimedOut(t *testing.T) {
 	b := newFake()
 	b.before = func(ctx context.Context) {
 		select {
@@ -195,15 +195,15 @@ func TestServer_SlowAnswer(t *testing.T) {
 			send(conn, request)
 			resp, _ := receive(t, conn)
 			if resp.StatusCode != 200 || time.Since(start) != 10*time.Minute {
-				t.Errorf("%s: got %d after %v", request, resp.StatusCode, time.Since(start))
+				t.Errorf("%s: got %d after %v, want 200 after 10m", request, resp.StatusCode, time.Since(start))
 			}
 			conn.Close()
 		}
 	})
 }
 
-// When the client goes, the backend's context ends. Nothing is sent then, least
-// of all the empty 200 that net/http makes of a handler that just returns.
+// When the client disconnects, the backend's context is canceled and the handler aborts. If the
+// handler merely returned, net/http would send an empty 200.
 func TestServer_ClientGone(t *testing.T) {
 	b := newFake()
 	b.before = func(ctx context.Context) {
@@ -220,7 +220,7 @@ func TestServer_ClientGone(t *testing.T) {
 		conn.Close()
 		synctest.Wait()
 		if !errors.Is(b.err, context.Canceled) {
-			t.Errorf("the context ended with %v", b.err)
+			t.Errorf("the context ended with %v, want context.Canceled", b.err)
 		}
 	})
 
@@ -231,7 +231,7 @@ func TestServer_ClientGone(t *testing.T) {
 		abort bool
 	}{
 		{context.Canceled, true},
-		{&cluster.Unknown{Cause: context.Canceled}, false}, // whoever still listens must hear it
+		{&cluster.Unknown{Cause: context.Canceled}, false}, // an unknown outcome is sent, in case the client is still reading
 	} {
 		b := newFake()
 		b.err = tc.err
@@ -247,8 +247,8 @@ func TestServer_ClientGone(t *testing.T) {
 	}
 }
 
-// Shutdown lets a request finish and takes no new ones; when its time is up it
-// cuts off what is left.
+// Shutdown stops accepting connections and lets a request in flight finish. When its context
+// expires, it closes the remaining connections.
 func TestServer_Shutdown(t *testing.T) {
 	for _, tc := range []struct {
 		takes, within time.Duration
@@ -275,7 +275,7 @@ func TestServer_Shutdown(t *testing.T) {
 			go func() { done <- s.Shutdown(ctx) }()
 			if tc.want == nil {
 				if resp, _ := receive(t, conn); resp.StatusCode != 200 {
-					t.Errorf("got %d", resp.StatusCode)
+					t.Errorf("the request in flight got %d, want 200", resp.StatusCode)
 				}
 			}
 			if err := <-done; !errors.Is(err, tc.want) {

@@ -34,19 +34,19 @@ func newServerWithEveryRoute(t *testing.T, b Backend) *Server {
 
 // playTrace collects every response of GET /v1/trace, with the records of an election, a transfer
 // and a control action.
-func playTrace(t *testing.T) []answered {
+func playTrace(t *testing.T) []recordedResponse {
 	const call = "GET " + tracePath
 	x := newScene(t, 3, enableTrace)
 	leader := x.cluster.Leader()
-	x.say(leader.ID(), "POST /v1/transfer", "{}", 200)
+	x.expect(leader.ID(), "POST /v1/transfer", "{}", 200)
 	leader.Trace().Control("pause", "n2", time.Now(), true)
-	x.say(leader.ID(), call, "", 404)
+	x.expect(leader.ID(), call, "", 404)
 	for _, id := range x.cluster.Running() {
 		node := x.cluster.Node(id)
 		x.servers[id] = newServer(t, node, withTrace(node.Trace()))
-		x.say(id, call, "", 200)
+		x.expect(id, call, "", 200)
 	}
-	x.say(leader.ID(), call+"?limit=0", "", 400)
+	x.expect(leader.ID(), call+"?limit=0", "", 400)
 	return x.answers
 }
 
@@ -70,16 +70,16 @@ func TestTrace_FollowerServesItsOwnRecordsInPages(t *testing.T) {
 
 		all := readTrace(t, s, "?limit=20000")
 		if all.Node != follower.ID() || all.More || all.Dropped != 0 || all.NowMicros != follower.Status().Uptime.Microseconds() {
-			t.Errorf("got node %s, more %v, dropped %d, now_us %d", all.Node, all.More, all.Dropped, all.NowMicros)
+			t.Errorf("got node %s, more %v, dropped %d, now_us %d; want the follower's complete trace and its uptime", all.Node, all.More, all.Dropped, all.NowMicros)
 		}
 		if page := readTrace(t, s, ""); !page.More || !slices.Equal(page.Records, all.Records[:defaultTraceLimit]) {
-			t.Errorf("the default page has %d records and more = %v", len(page.Records), page.More)
+			t.Errorf("the default page has %d records and more = %v, want the first defaultTraceLimit records and true", len(page.Records), page.More)
 		}
 		if page := readTrace(t, s, "?after=5&limit=3"); !page.More || !slices.Equal(page.Records, all.Records[5:8]) {
-			t.Errorf("the page after record 5 is %+v", page)
+			t.Errorf("the page after record 5 is %+v, want records 6 to 8", page)
 		}
 		if page := readTrace(t, s, "?after=1000000"); page.Records == nil || len(page.Records) > 0 || page.More || page.BootID != all.BootID {
-			t.Errorf("the page beyond the last record is %+v", page)
+			t.Errorf("the page beyond the last record is %+v, want an empty list", page)
 		}
 
 		heartbeats := slices.DeleteFunc(all.Records, func(r wire.TraceRecord) bool { return r.RPC != "heartbeat" })
@@ -109,7 +109,7 @@ func TestTrace_ReportsOverwrittenRecords(t *testing.T) {
 func TestTrace_WithoutLab_DoesNotExist(t *testing.T) {
 	off, on := newServer(t, newFake()), newServerWithEveryRoute(t, newFake())
 	if p := problemIn(t, do(t, off, "GET", tracePath, "")); p.Status != 404 || p.Code != "not_found" || !strings.Contains(p.Detail, "--lab") {
-		t.Errorf("got %+v", p)
+		t.Errorf("got %+v, want a 404 that mentions --lab", p)
 	}
 	for s, want := range map[*Server]bool{off: false, on: true} {
 		if listed := strings.Contains(do(t, s, "GET", "/", "").Body.String(), tracePath); listed != want {
@@ -120,9 +120,9 @@ func TestTrace_WithoutLab_DoesNotExist(t *testing.T) {
 
 func TestTrace_NeedsAKeyThatMayRead(t *testing.T) {
 	s := newServerWithEveryRoute(t, newFake())
-	k := askForKeys(t, s)
+	k := requireKeys(t, s)
 	for key, want := range map[string]int{"": 401, "stranger.K3": 401, k.secrets["reader"]: 200} {
-		if w := askAs(s, "GET", tracePath, "", wire.KeyHeader, key); w.Code != want {
+		if w := doWithHeaders(s, "GET", tracePath, "", wire.KeyHeader, key); w.Code != want {
 			t.Errorf("with the key %q: got %d, want %d", key, w.Code, want)
 		}
 	}

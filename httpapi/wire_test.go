@@ -9,8 +9,8 @@ import (
 	"leasehold/lease"
 )
 
-// The constants of package wire are the words that the server uses.
-func TestWire_ConstantsAreTheServersWords(t *testing.T) {
+// The constants of package wire equal the strings that the server sends.
+func TestWire_ConstantsMatchTheServer(t *testing.T) {
 	for got, want := range map[string]any{
 		wire.KindLeader: lease.KindLeader, wire.KindGranted: lease.KindGranted, wire.KindRenewed: lease.KindRenewed,
 		wire.KindReleased: lease.KindReleased, wire.KindExpired: lease.KindExpired, wire.KindReclaimed: lease.KindReclaimed,

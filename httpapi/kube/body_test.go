@@ -7,7 +7,8 @@ import (
 	"leasehold/httpapi/kube"
 )
 
-// client-go sends protobuf, or JSON if it is told to. Both say the same.
+// client-go sends protobuf by default, or JSON if it is configured to. Read returns the same Body
+// for both.
 func TestRead(t *testing.T) {
 	want := kube.Body{Name: "b", UID: "97", Holder: "me", Seconds: 15}
 	for _, body := range []string{
@@ -20,7 +21,7 @@ func TestRead(t *testing.T) {
 	}
 	for _, body := range []string{"", "k8s\x00\x12\xff", "[]", `{"spec":{"leaseDurationSeconds":"15"}}`} {
 		if got, err := kube.Read([]byte(body)); err == nil {
-			t.Errorf("%q was read as %+v", body, got)
+			t.Errorf("Read(%q) returned %+v, want an error", body, got)
 		}
 	}
 }

@@ -111,7 +111,7 @@ func TestScript_KeepsOnlyTheEndOfTheOutput(t *testing.T) {
 	s, _ := newScript(t, `printf 'first%099999d\377last\ndead\n' 0`)
 	r := run(t, s, Kill, "n1")
 	if r.Err != nil || r.State != "dead" || len(r.Output) > keptOutput || !strings.HasSuffix(r.Output, "000\uFFFDlast") {
-		t.Errorf("got %+v", r)
+		t.Errorf("got %+v, want the state dead and only the end of the output", r)
 	}
 }
 
@@ -119,7 +119,7 @@ func TestScript_KillsAScriptAtTheTimeLimit(t *testing.T) {
 	s, _ := newScript(t, `[ "$2" = status ] || cat pipe; echo running`)
 	s.limit = 50 * time.Millisecond
 	if r := run(t, s, Start, "n1"); r.Err == nil || !strings.Contains(r.Err.Error(), "did not finish within 50ms") {
-		t.Errorf("got %+v", r)
+		t.Errorf("got %+v, want an error about the time limit", r)
 	}
 	s.limit = timeLimit
 	if r := run(t, s, Status, "n1"); r.Err != nil {
@@ -155,7 +155,7 @@ func TestScript_InheritsNeitherProcessGroupNorDescriptors(t *testing.T) {
 		t.Fatalf("%+v: %v", result, err)
 	}
 	if group, err := syscall.Getpgid(pid); err != nil || group == syscall.Getpgrp() {
-		t.Errorf("the process group is %d (%v), and ours is %d", group, err, syscall.Getpgrp())
+		t.Errorf("the script's process group is %d (%v), want a different group from ours, %d", group, err, syscall.Getpgrp())
 	}
 	syscall.Close(inherited)
 	if err := within(t, func() error { _, err := r.Read(make([]byte, 1)); return err }); err != io.EOF {
@@ -189,7 +189,7 @@ func TestScript_CancellationEndsOnlyTheWait(t *testing.T) {
 	}
 	release(t, dir)
 	if r := within(t, func() Result { return <-done }); r.State != "dead" {
-		t.Errorf("the running command: got %+v", r)
+		t.Errorf("the running command: got %+v, want the state dead", r)
 	}
 }
 
@@ -199,7 +199,7 @@ func TestScript_WaitsForItsTurnForALimitedTime(t *testing.T) {
 		s.turn <- struct{}{}
 		began := time.Now()
 		if _, err := s.Begin(t.Context(), Kill, "n1", ignore); !errors.Is(err, ErrFailed) || time.Since(began) != timeLimit {
-			t.Errorf("got %v after %v", err, time.Since(began))
+			t.Errorf("Begin returned %v after %v, want ErrFailed after %v", err, time.Since(began), timeLimit)
 		}
 	})
 }

@@ -18,7 +18,7 @@ import (
 	"leasehold/lease"
 )
 
-// elector speaks with one node as a program with client-go does.
+// elector sends one node the requests of client-go's leader election.
 type elector struct {
 	t  *testing.T
 	s  *httpapi.Server
@@ -31,7 +31,7 @@ func newElector(t *testing.T, s *httpapi.Server, id string) *elector {
 
 const leasesOfA = "/apis/coordination.k8s.io/v1/namespaces/a/leases"
 
-func (e *elector) ask(method, path, body string, status int) kube.Lease {
+func (e *elector) request(method, path, body string, status int) kube.Lease {
 	e.t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	w := httptest.NewRecorder()
@@ -48,21 +48,21 @@ func (e *elector) ask(method, path, body string, status int) kube.Lease {
 
 func (e *elector) create(status int) kube.Lease {
 	e.t.Helper()
-	return e.ask("POST", leasesOfA, fmt.Sprintf(`{"metadata":{"name":"b"},"spec":{"holderIdentity":%q,"leaseDurationSeconds":15}}`, e.id), status)
+	return e.request("POST", leasesOfA, fmt.Sprintf(`{"metadata":{"name":"b"},"spec":{"holderIdentity":%q,"leaseDurationSeconds":15}}`, e.id), status)
 }
 
 func (e *elector) update(l kube.Lease, holder string, status int) kube.Lease {
 	e.t.Helper()
-	return e.ask("PUT", leasesOfA+"/b", fmt.Sprintf(`{"metadata":{"name":"b","uid":%q},"spec":{"holderIdentity":%q,"leaseDurationSeconds":15}}`, l.Metadata.UID, holder), status)
+	return e.request("PUT", leasesOfA+"/b", fmt.Sprintf(`{"metadata":{"name":"b","uid":%q},"spec":{"holderIdentity":%q,"leaseDurationSeconds":15}}`, l.Metadata.UID, holder), status)
 }
 
 func (e *elector) read(status int) kube.Lease {
 	e.t.Helper()
-	return e.ask("GET", leasesOfA+"/b?timeout=5s", "", status)
+	return e.request("GET", leasesOfA+"/b?timeout=5s", "", status)
 }
 
-// Electors take turns: one is granted the lease by a POST, keeps it by PUT, and lets it
-// expire. Each has a higher token than the one before.
+// An elector acquires the lease with POST and renews it with PUT. When the lease expires, another
+// elector acquires it with a higher token.
 func TestKube_ElectorsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
@@ -72,13 +72,13 @@ func TestKube_ElectorsTakeTurns(t *testing.T) {
 		second.create(409)
 		time.Sleep(10 * time.Second)
 		if renewed := first.update(l, "first", 200); renewed.Metadata.UID != l.Metadata.UID || renewed.Metadata.ResourceVersion == l.Metadata.ResourceVersion {
-			t.Errorf("a renewal made %+v of %+v", renewed, l)
+			t.Errorf("a renewal returned %+v for %+v, want the same UID and a new resourceVersion", renewed, l)
 		}
 		second.update(second.read(200), "second", 409)
 		time.Sleep(16 * time.Second)
 		next := second.create(200)
 		if next.Metadata.UID <= l.Metadata.UID || next.Metadata.Annotations[kube.TokenKey] != next.Metadata.UID {
-			t.Errorf("token %s comes after %s, annotations %v", next.Metadata.UID, l.Metadata.UID, next.Metadata.Annotations)
+			t.Errorf("got token %s after token %s with the annotations %v, want a higher token that is also in the annotations", next.Metadata.UID, l.Metadata.UID, next.Metadata.Annotations)
 		}
 		first.update(l, "first", 409)
 		time.Sleep(16 * time.Second)
@@ -87,8 +87,9 @@ func TestKube_ElectorsTakeTurns(t *testing.T) {
 	})
 }
 
-// An elector that was paused and is cancelled sends back the Lease of its successor without a
-// holder. The successor keeps its grant for the full duration, even without renewing it.
+// An elector that was paused and is then canceled tries to release the lease: it sends back its
+// successor's Lease with an empty holder. The successor must keep its grant for the full duration,
+// even without renewing it.
 func TestKube_LateRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := clustertest.New(t, 1, clustertest.Options{}).Leader()
@@ -103,12 +104,13 @@ func TestKube_LateRelease(t *testing.T) {
 		time.Sleep(14 * time.Second)
 		view, _, err := node.Lease(t.Context(), "a/b", cluster.Linearizable)
 		if err != nil || view.Lease.State() != lease.Held || view.Lease.Grant.Holder != "successor" {
-			t.Errorf("the lease of the successor is %+v, %v", view.Lease, err)
+			t.Errorf("the lease is %+v, %v, want it held by the successor", view.Lease, err)
 		}
 	})
 }
 
-// What an elector and kubectl see of leases is what there is, and nothing is deleted by a try.
+// A list shows the leases whose names have the form NAMESPACE/NAME. DELETE frees a lease, but not
+// as a dry run or with a failed precondition.
 func TestKube_ListAndDelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := clustertest.New(t, 1, clustertest.Options{}).Leader()
@@ -141,16 +143,16 @@ func TestKube_ListAndDelete(t *testing.T) {
 				t.Errorf("%s: got %s, want %s", query, got, want)
 			}
 		}
-		e.ask("DELETE", leasesOfA+"/b", `{"dryRun":["All"]}`, 400)
-		e.ask("DELETE", leasesOfA+"/b", `{"preconditions":{"uid":"1"}}`, 409)
-		e.ask("DELETE", leasesOfA+"/b?dryRun=All", "", 400)
+		e.request("DELETE", leasesOfA+"/b", `{"dryRun":["All"]}`, 400)
+		e.request("DELETE", leasesOfA+"/b", `{"preconditions":{"uid":"1"}}`, 409)
+		e.request("DELETE", leasesOfA+"/b?dryRun=All", "", 400)
 		e.read(200)
-		e.ask("DELETE", leasesOfA+"/b", "", 200)
+		e.request("DELETE", leasesOfA+"/b", "", 200)
 		e.read(404)
 	})
 }
 
-// A watch sends what there is, and each change after it.
+// A watch sends the existing leases, and then each change.
 func TestKube_Watch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
@@ -183,8 +185,9 @@ func TestKube_Watch(t *testing.T) {
 	})
 }
 
-// A watch that begins with what there is does not begin with what a node knew that is cut off,
-// unless the program takes any state.
+// A watch that starts with the current state must not use the stale state of an isolated follower.
+// It may start there only if the client accepts any state (resourceVersion=0) or resumes from a
+// version.
 func TestKube_Watch_CutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := clustertest.New(t, 3, clustertest.Options{})
@@ -198,7 +201,7 @@ func TestKube_Watch_CutOff(t *testing.T) {
 			w := httptest.NewRecorder()
 			s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, leasesOfA+"?watch=true&timeoutSeconds=1"+query, nil))
 			if got := w.Code == http.StatusOK; got != begins {
-				t.Errorf("%q: got %d %s", query, w.Code, w.Body)
+				t.Errorf("%q: got %d %s, want the watch to start: %v", query, w.Code, w.Body, begins)
 			}
 		}
 		nodes.Heal()
@@ -231,7 +234,7 @@ func TestKube_BadHolder(t *testing.T) {
 			e.update(l, holder, 400)
 		}
 		if len(b.commands) != 1 {
-			t.Errorf("the node received %+v", b.commands)
+			t.Errorf("the node received %+v, want only the first acquire", b.commands)
 		}
 	})
 }
@@ -243,10 +246,10 @@ func TestKube_BadDurations(t *testing.T) {
 		b := &recordingBackend{Node: clustertest.New(t, 1, clustertest.Options{}).Leader()}
 		e := newElector(t, newServer(t, b), "e")
 		for _, seconds := range []string{"-1", "0", "86401", "18446744073709552", "9223372036854775807"} {
-			e.ask("POST", leasesOfA, `{"metadata":{"name":"b"},"spec":{"holderIdentity":"e","leaseDurationSeconds":`+seconds+`}}`, 400)
+			e.request("POST", leasesOfA, `{"metadata":{"name":"b"},"spec":{"holderIdentity":"e","leaseDurationSeconds":`+seconds+`}}`, 400)
 		}
 		if len(b.commands) != 0 {
-			t.Errorf("the node received %+v", b.commands)
+			t.Errorf("the node received %+v, want no commands", b.commands)
 		}
 	})
 }

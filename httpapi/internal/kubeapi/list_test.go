@@ -95,7 +95,7 @@ func TestKubeList_SendsEachPageBeforeReadingTheNext(t *testing.T) {
 			sent := func() int { return strings.Count(w.Body.String(), `"holderIdentity"`) }
 			b.read, b.beforePage = 0, func() {
 				if sent() != b.read {
-					t.Errorf("%+v: %d leases were read and %d sent", tt, b.read, sent())
+					t.Errorf("%+v: %d leases were read and %d sent before the next page, want equal numbers", tt, b.read, sent())
 				}
 			}
 			s.ServeHTTP(w, r)
@@ -104,7 +104,7 @@ func TestKubeList_SendsEachPageBeforeReadingTheNext(t *testing.T) {
 			}
 			if tt.query == "" {
 				if got, _ := listedNames(t, w); !slices.Equal(got, want) {
-					t.Errorf("%+v: the list has other names than the table", tt)
+					t.Errorf("%+v: the listed names differ from the names in the lease table", tt)
 				}
 			}
 		}
@@ -121,7 +121,7 @@ func TestKubeList_ContinuesWithoutGaps(t *testing.T) {
 				var page []string
 				page, next = listedNames(t, kubeRequest(s, fmt.Sprintf("%s?limit=%d&continue=%s", allLeases, limit, next)))
 				if got = append(got, page...); len(page) > min(limit, cluster.MaxPage) || len(got) > len(want) {
-					t.Fatalf("limit %d: a page has %d items, and all have %d", limit, len(page), len(got))
+					t.Fatalf("limit %d: a page has %d items and the pages so far have %d, which is too many", limit, len(page), len(got))
 				}
 			}
 			if !slices.Equal(got, want) {

@@ -13,17 +13,17 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// answered is one answer of a server.
-type answered struct {
-	method, path string // of the request, the path as it was sent
+// recordedResponse is one response of a server.
+type recordedResponse struct {
+	method, path string // the request's method and escaped path
 	status       int
 	header       http.Header
 	body         []byte
-	undecided    bool // the backend made up an error, perhaps one that no node has for this call
+	fakeError    bool // a fake backend chose the error, so it may be impossible for this route
 }
 
-// find returns the operation that a request is for, and which methods its path
-// has; none, if it is no path of the description.
+// find returns the operation that a request matches, and the methods of its path. Both are nil if
+// the path is not described.
 func (d *document) find(method, path string) (o *operation, methods []string) {
 	if method == http.MethodHead {
 		method = http.MethodGet
@@ -45,12 +45,12 @@ func (d *document) find(method, path string) (o *operation, methods []string) {
 	return o, methods
 }
 
-// judge says which of the described answers this is, and what about it is not as
-// described.
-func (d *document) judge(a answered) (key string, faults []string) {
+// check returns a key that identifies the response, such as "POST /v1/acquire 409 held", and the
+// ways in which the response differs from openapi.yaml.
+func (d *document) check(a recordedResponse) (key string, mismatches []string) {
 	o, methods := d.find(a.method, a.path)
 	name, replies := a.method+" "+a.path, d.elsewhere
-	kind := 0 // which reply there must be
+	kind := 0 // the status of the described reply to compare with
 	switch {
 	case a.status == 401, a.status == 421:
 		kind = a.status
@@ -62,7 +62,7 @@ func (d *document) judge(a answered) (key string, faults []string) {
 		kind = 404
 	case o == nil:
 		kind = 405
-	case a.status == 403 && o.replies[403] == nil: // of a read
+	case a.status == 403 && o.replies[403] == nil: // a forbidden read
 		kind = 403
 	default:
 		name, replies, kind = o.method+" "+o.path, o.replies, a.status
@@ -72,34 +72,34 @@ func (d *document) judge(a answered) (key string, faults []string) {
 	if code != "" {
 		key += " " + code
 	}
-	if a.undecided && a.status >= 300 && (r == nil || !slices.Contains(r.codes, code)) {
-		return key, d.anyProblem.judgeBody(a)
+	if a.fakeError && a.status >= 300 && (r == nil || !slices.Contains(r.codes, code)) {
+		return key, d.anyProblem.checkBody(a)
 	}
 	if r == nil || kind != a.status {
 		return key, []string{fmt.Sprintf("status %d is not described", a.status)}
 	}
 	if kind == 405 && a.header.Get("Allow") != strings.Join(methods, ", ") {
-		faults = append(faults, fmt.Sprintf("Allow is %q, described are %v", a.header.Get("Allow"), methods))
+		mismatches = append(mismatches, fmt.Sprintf("Allow is %q, but the described methods are %v", a.header.Get("Allow"), methods))
 	}
-	faults = append(faults, r.judgeHeader(a.header)...)
+	mismatches = append(mismatches, r.checkHeader(a.header)...)
 	if a.method == http.MethodHead && len(a.body) == 0 {
-		return key, faults
+		return key, mismatches
 	}
-	return key, append(faults, r.judgeBody(a)...)
+	return key, append(mismatches, r.checkBody(a)...)
 }
 
-// code of a problem.
-func (a answered) code() string {
+// code returns the code of a problem response, or "" for any other response.
+func (a recordedResponse) code() string {
 	var problem struct{ Code string }
 	if a.status >= 300 {
-		_ = json.Unmarshal(a.body, &problem) // what is no problem will be refused by the schema
+		_ = json.Unmarshal(a.body, &problem) // the schema check rejects a body that is not a problem
 	}
 	return problem.Code
 }
 
-func (r *reply) judgeHeader(h http.Header) (faults []string) {
+func (r *reply) checkHeader(h http.Header) (mismatches []string) {
 	if got := h.Get("Content-Type"); got != r.media {
-		faults = append(faults, fmt.Sprintf("the content type is %q, described is %q", got, r.media))
+		mismatches = append(mismatches, fmt.Sprintf("the content type is %q, want %q", got, r.media))
 	}
 	for name, schema := range r.headers {
 		var value any = h.Get(name)
@@ -112,22 +112,22 @@ func (r *reply) judgeHeader(h http.Header) (faults []string) {
 			continue // the node has no cluster
 		}
 		if h.Get(name) == "" {
-			faults = append(faults, "the header "+name+" is described and missing")
+			mismatches = append(mismatches, "the header "+name+" is described and missing")
 		} else if err := schema.Validate(value); err != nil {
-			faults = append(faults, fmt.Sprintf("the header %s: %v", name, err))
+			mismatches = append(mismatches, fmt.Sprintf("the header %s: %v", name, err))
 		}
 	}
 	for _, name := range []string{"Location", "Retry-After", "Allow"} {
 		if r.headers[name] == nil && h.Get(name) != "" && r.headers["X-Leasehold-Node"] != nil {
-			faults = append(faults, "the header "+name+" is there and not described")
+			mismatches = append(mismatches, "the header "+name+" is present but not described")
 		}
 	}
-	return faults
+	return mismatches
 }
 
-func (r *reply) judgeBody(a answered) []string {
+func (r *reply) checkBody(a recordedResponse) []string {
 	if r.events != nil {
-		return r.judgeStream(a.body)
+		return r.checkStream(a.body)
 	}
 	if r.schema == nil {
 		return nil
@@ -142,8 +142,9 @@ func (r *reply) judgeBody(a answered) []string {
 	return nil
 }
 
-// judgeStream judges those server-sent events that have come whole.
-func (r *reply) judgeStream(stream []byte) (faults []string) {
+// checkStream checks the complete server-sent events of a stream, and ignores a trailing partial
+// event.
+func (r *reply) checkStream(stream []byte) (mismatches []string) {
 	frames := strings.Split(string(stream), "\n\n")
 	for _, frame := range frames[:len(frames)-1] {
 		var got sent
@@ -156,7 +157,7 @@ func (r *reply) judgeStream(stream []byte) (faults []string) {
 			case "data":
 				got.data = value
 			default:
-				faults = append(faults, fmt.Sprintf("the line %q of the stream is not described", line))
+				mismatches = append(mismatches, fmt.Sprintf("the line %q of the stream is not described", line))
 			}
 		}
 		schema := r.events[got.event]
@@ -169,59 +170,58 @@ func (r *reply) judgeStream(stream []byte) (faults []string) {
 		}
 		object, _ := data.(map[string]any)
 		if err == nil && r.events[got.event] == nil && (fmt.Sprint(object["index"]) != got.id || object["kind"] != got.event) {
-			err = fmt.Errorf("id %q and event %q are not those of the data", got.id, got.event)
+			err = fmt.Errorf("id %q and event %q do not match the data", got.id, got.event)
 		}
 		if err == nil && r.events[got.event] != nil && (fmt.Sprint(object["since"]) != got.id) == (got.event == heartbeatEvent) {
-			err = fmt.Errorf("it has the id %q", got.id)
+			err = fmt.Errorf("unexpected id %q", got.id)
 		}
 		if err != nil {
-			faults = append(faults, fmt.Sprintf("event %s: %v in %s", got.event, err, got.data))
+			mismatches = append(mismatches, fmt.Sprintf("event %s: %v in %s", got.event, err, got.data))
 		}
 	}
-	return faults
+	return mismatches
 }
 
-// witness stands before a server in a test and holds every answer against the
-// description. What a test makes its backend say is believed to be possible only
-// as far as it is no error: which errors a node has for which call is shown by
-// TestOpenAPI_EveryAnswer, with real nodes.
-type witness struct {
+// specChecker wraps a server in a test, and checks every response against openapi.yaml. An error of a
+// fake backend only has to be a valid problem, because it may be impossible for the route.
+// TestOpenAPI_EveryResponse uses real nodes to check which errors each route returns.
+type specChecker struct {
 	t      testing.TB
 	server *Server
 }
 
-func (x witness) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	a := answered{method: r.Method, path: r.URL.EscapedPath()}
+func (x specChecker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	a := recordedResponse{method: r.Method, path: r.URL.EscapedPath()}
 	switch b := x.server.backend.(type) {
 	case *fakeBackend:
-		a.undecided = b.err != nil
+		a.fakeError = b.err != nil
 	case *eventBackend:
-		a.undecided = b.err != nil
+		a.fakeError = b.err != nil
 	}
-	tape := &tape{ResponseWriter: w}
-	x.server.ServeHTTP(tape, r) // does not return if there was no answer
-	a.status, a.header, a.body = tape.status, w.Header(), tape.body.Bytes()
-	key, faults := described(x.t).judge(a)
-	for _, fault := range faults {
-		x.t.Errorf("openapi.yaml: %s: %s", key, fault)
+	recorder := &recordingWriter{ResponseWriter: w}
+	x.server.ServeHTTP(recorder, r) // panics if the handler aborts the response
+	a.status, a.header, a.body = recorder.status, w.Header(), recorder.body.Bytes()
+	key, mismatches := described(x.t).check(a)
+	for _, mismatch := range mismatches {
+		x.t.Errorf("openapi.yaml: %s: %s", key, mismatch)
 	}
 }
 
-// tape keeps what is written.
-type tape struct {
+// recordingWriter records the status and body that are written.
+type recordingWriter struct {
 	http.ResponseWriter
 	status int
 	body   bytes.Buffer
 }
 
-func (w *tape) WriteHeader(status int) {
+func (w *recordingWriter) WriteHeader(status int) {
 	w.status = status
 	w.ResponseWriter.WriteHeader(status)
 }
 
-func (w *tape) Write(p []byte) (int, error) {
+func (w *recordingWriter) Write(p []byte) (int, error) {
 	w.body.Write(p) // all of it, even if the client stops reading
 	return w.ResponseWriter.Write(p)
 }
 
-func (w *tape) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *recordingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
