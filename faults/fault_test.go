@@ -13,7 +13,7 @@ import (
 	"leasehold/utf8text"
 )
 
-// good is a fault of each kind that a node can have, as it is written.
+// good has the JSON of a valid fault for each kind that a node can inject.
 var good = []string{
 	`{"fault":"cut","duration_ms":1}`,
 	`{"fault":"cut","peers":["n2","clients"],"direction":"out","duration_ms":600000}`,
@@ -31,7 +31,7 @@ var good = []string{
 	`{"fault":"late_proposal","delay_ms":200,"duration_ms":1}`,
 }
 
-// What is written in a schedule is read as what it was, and so is a fault alone.
+// Each valid fault can be parsed alone, and survives writing and reading as part of a schedule.
 func TestSchedule_WrittenAndRead(t *testing.T) {
 	var text strings.Builder
 	text.WriteString("# a comment\n\n")
@@ -42,14 +42,14 @@ func TestSchedule_WrittenAndRead(t *testing.T) {
 		}
 		fmt.Fprintf(&text, ` {"at_ms":%d,"node":"m%d",%s`+"\n", 100*i, i, line[1:])
 		if f.String() == "" || f.Duration() <= 0 {
-			t.Errorf("%s is %q for %v", line, f, f.Duration())
+			t.Errorf("%s has the description %q and the duration %v, want both to be set", line, f, f.Duration())
 		}
 	}
 	text.WriteString(`{"at_ms":5000,"node":"leader","fault":"kill"}` + "\n")
 	text.WriteString(`{"at_ms":5000,"node":"all","fault":"pause","duration_ms":5}` + "\n")
 	s, err := faults.ReadSchedule(strings.NewReader(text.String()))
 	if err != nil || len(s) != len(good)+2 {
-		t.Fatalf("%d steps, %v", len(s), err)
+		t.Fatalf("ReadSchedule returned %d steps, %v, want %d steps", len(s), err, len(good)+2)
 	}
 	var written bytes.Buffer
 	if err := s.Write(&written); err != nil {
@@ -57,14 +57,14 @@ func TestSchedule_WrittenAndRead(t *testing.T) {
 	}
 	again, err := faults.ReadSchedule(&written)
 	if err != nil || !reflect.DeepEqual(s, again) {
-		t.Errorf("written and read again: %v\n%+v\n%+v", err, s, again)
+		t.Errorf("the round trip changed the schedule (error %v):\nwrote %+v\nread  %+v", err, s, again)
 	}
 	if !strings.Contains(text.String(), good[1][1:]) || again[1].Kind != faults.Cut || again[1].AtMillis != 100 || again[1].Peers[1] != faults.Clients {
-		t.Errorf("the second step is %+v", again[1])
+		t.Errorf("the second step is %+v, want a cut at 100 ms that includes the clients", again[1])
 	}
 }
 
-// What is refused is refused with the name of a field, and the bounds if it has any.
+// The error for an invalid fault names the field, and its bounds if it has any.
 func TestParse_Hostile(t *testing.T) {
 	for body, want := range map[string]string{
 		``:       `body is empty; send one JSON object with the fields fault, duration_ms, peers`,
@@ -122,18 +122,18 @@ func TestParse_Hostile(t *testing.T) {
 	}
 }
 
-// A schedule may begin with a byte-order mark, and one in UTF-16 is told what it is.
+// A schedule may begin with a byte-order mark. A schedule in UTF-16 fails with ErrUTF16.
 func TestReadSchedule_Encodings(t *testing.T) {
 	const step = `{"at_ms":0,"node":"n1","fault":"cut","duration_ms":5}` + "\n"
 	if s, err := faults.ReadSchedule(strings.NewReader("\ufeff" + step)); err != nil || len(s) != 1 {
-		t.Errorf("with a byte-order mark: %v, %v", s, err)
+		t.Errorf("with a byte-order mark: got %v, %v, want one step", s, err)
 	}
 	if _, err := faults.ReadSchedule(strings.NewReader("\xff\xfe" + strings.Join(strings.Split(step, ""), "\x00"))); !errors.Is(err, utf8text.ErrUTF16) {
-		t.Errorf("UTF-16: %v", err)
+		t.Errorf("UTF-16: got %v, want ErrUTF16", err)
 	}
 }
 
-// A mistake in a schedule is told with its line.
+// The error for an invalid schedule names the line.
 func TestReadSchedule_NamesTheLine(t *testing.T) {
 	const first = `{"at_ms":10,"node":"n1","fault":"clock_stall","duration_ms":1}` + "\n\n# more\n"
 	for line, want := range map[string]string{
@@ -155,7 +155,7 @@ func TestReadSchedule_NamesTheLine(t *testing.T) {
 	}
 }
 
-// A step for a role is for these nodes.
+// Resolve turns the target of a step, a node ID or a role such as "leader", into node IDs.
 func TestResolve(t *testing.T) {
 	five := []string{"n3", "n1", "n5", "n2", "n4"}
 	for _, tc := range []struct {
@@ -189,7 +189,8 @@ func TestResolve(t *testing.T) {
 	}
 }
 
-// Whatever is accepted can be written, is read as the same, and can be played.
+// Every fault that Parse accepts is valid, and survives a round trip through a schedule. Every
+// error names a field.
 func FuzzParse(f *testing.F) {
 	for _, line := range good {
 		f.Add([]byte(line))
@@ -203,7 +204,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		if err := fault.Validate(); err != nil {
-			t.Errorf("%q was read and is not valid: %v", data, err)
+			t.Errorf("Parse accepted %q, but Validate returned %v", data, err)
 		}
 		var text bytes.Buffer
 		s := faults.Schedule{{Node: faults.All, Fault: fault}}
@@ -212,7 +213,7 @@ func FuzzParse(f *testing.F) {
 		}
 		again, err := faults.ReadSchedule(&text)
 		if err != nil || !reflect.DeepEqual(s, again) {
-			t.Errorf("%q: written and read again: %v, %+v", data, err, again)
+			t.Errorf("%q: the round trip returned %v, %+v, want the same schedule", data, err, again)
 		}
 	})
 }

@@ -8,9 +8,9 @@ import (
 	"leasehold/faults"
 )
 
-// docs/use/faults.md has a row for every kind that a node can have, with its fields, and
-// its schedule can be played.
-func TestPage(t *testing.T) {
+// docs/use/faults.md has a row with the correct fields for every kind of fault that a node can
+// inject, and its example schedule is valid.
+func TestDocs_ListEveryKindOfFault(t *testing.T) {
 	source, err := os.ReadFile("../docs/use/faults.md")
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +36,6 @@ func TestPage(t *testing.T) {
 		}
 	}
 	if s, err := faults.ReadSchedule(strings.NewReader(schedule)); err != nil || len(s) != 3 {
-		t.Errorf("its schedule: %d steps, %v", len(s), err)
+		t.Errorf("the example schedule has %d steps (error %v), want 3", len(s), err)
 	}
 }

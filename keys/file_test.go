@@ -19,8 +19,8 @@ import (
 
 func isGone(k *Key) bool { return k.InForce().Err() != nil }
 
-// A key that was taken out of the file ends within 2 s, whoever uses it learns that, and
-// the others go on being the same.
+// A key that is removed from the file or changed becomes invalid within 2 seconds, and its InForce
+// context is canceled. The other keys are not affected.
 func TestFile_FollowsTheFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "keys")
@@ -39,7 +39,7 @@ func TestFile_FollowsTheFile(t *testing.T) {
 		defer f.Close()
 		ops, nightly := f.Ring().Find(secrets["ops"]), f.Ring().Find(secrets["nightly"])
 		if ops == nil || nightly == nil || nightly.May() != "write jobs/" {
-			t.Fatalf("the keys that were added are not there: %v, %v", ops, nightly)
+			t.Fatalf("Find returned %v and %v, want the two keys that were added", ops, nightly)
 		}
 
 		text, err := os.ReadFile(path)
@@ -52,22 +52,22 @@ func TestFile_FollowsTheFile(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		if f.Ring().Find(secrets["nightly"]) != nil || !isGone(nightly) {
-			t.Error("the key that was taken out still works after 2 s")
+			t.Error("the removed key still works after 2s")
 		}
 		if f.Ring().Find(secrets["ops"]) != ops || isGone(ops) {
-			t.Error("the key that stayed is another one now")
+			t.Error("the reload replaced or invalidated the unchanged key")
 		}
 		if err := os.WriteFile(path, []byte(strings.Replace(without, "admin", "read", 1)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Second)
 		if now := f.Ring().Find(secrets["ops"]); now == nil || now.Role != Read || !isGone(ops) {
-			t.Errorf("ops may only read now, and has %v; the admin is gone: %v", now, isGone(ops))
+			t.Errorf("after the change to read, ops has the key %v (old key invalidated: %v), want a read key and true", now, isGone(ops))
 		}
 	})
 }
 
-// A file that is broken, empty or missing changes nothing, and is complained about once.
+// If the file becomes corrupt, empty or missing, the keys stay valid and the error is logged once.
 func TestFile_Broken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "keys")
@@ -97,25 +97,26 @@ func TestFile_Broken(t *testing.T) {
 			time.Sleep(10 * reload.Period)
 			synctest.Wait()
 			if k := f.Ring().Find(secret); k == nil || isGone(k) {
-				t.Error("a broken file has ended a key")
+				t.Error("a broken file invalidated a key")
 			}
 			mu.Lock()
 			if lines := strings.Count(log.String(), "\n"); lines != 1 || !strings.Contains(log.String(), "[ERROR]") {
-				t.Errorf("one line should tell of it, the log has %d: %s", lines, &log)
+				t.Errorf("the log has %d lines, want one error: %s", lines, &log)
 			}
 			log.Reset()
 			if f.Failures() == 0 {
-				t.Error("nobody counts that")
+				t.Error("Failures returned 0 after failed reloads")
 			}
 			mu.Unlock()
 		}
 		if n := f.Failures(); n != 30 {
-			t.Errorf("of 30 looks %d count as failed", n)
+			t.Errorf("Failures returned %d after 30 failed polls, want 30", n)
 		}
 	})
 }
 
-// Add never touches what stands there, and says so where it cannot add.
+// Add appends a key and preserves the existing contents. If it cannot add the key, it returns an
+// error and leaves the file unchanged.
 func TestAdd(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(path, []byte("# mine, without an end of line"), 0o600); err != nil {
@@ -133,7 +134,7 @@ func TestAdd(t *testing.T) {
 		t.Fatal(err)
 	}
 	if strings.Contains(string(text), secret) || !strings.HasPrefix(string(text), "# mine, without an end of line\na ") {
-		t.Errorf("the file is now:\n%s", text)
+		t.Errorf("want the old contents and a new line without the secret, got:\n%s", text)
 	}
 	for _, c := range []struct {
 		name, want string
@@ -143,7 +144,7 @@ func TestAdd(t *testing.T) {
 		{"b c", "invalid key name", []string{"read"}},
 		{"b", "the permission must be", nil},
 		{"b", "the permission must be", []string{"read", "jobs/"}},
-		{"b", "the prefix is empty", []string{"write", ""}}, // as of a variable that is not set
+		{"b", "the prefix is empty", []string{"write", ""}}, // as from an unset shell variable
 	} {
 		if _, _, err := Add(path, c.name, c.may...); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s %q: got %v, want %q", c.name, c.may, err, c.want)
@@ -154,9 +155,9 @@ func TestAdd(t *testing.T) {
 	}
 }
 
-// Of those who add a key of one name at the same time one succeeds, also if there was no file,
-// and no key of another name is lost.
-func TestAdd_AtTheSameTime(t *testing.T) {
+// If concurrent calls add the same name, exactly one succeeds, even if the file did not exist. No
+// key with another name is lost.
+func TestAdd_ConcurrentCalls(t *testing.T) {
 	for range 10 {
 		path := filepath.Join(t.TempDir(), "keys")
 		var adding sync.WaitGroup
@@ -177,12 +178,12 @@ func TestAdd_AtTheSameTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		if ring, err := Parse(text); err != nil || len(ring.byName) != 9 || twice.Load() != 1 {
-			t.Fatalf("%d have added the same name; the file: %v\n%s", twice.Load(), err, text)
+			t.Fatalf("%d calls added the same name (parse error: %v), want 1 call and 9 keys in the file:\n%s", twice.Load(), err, text)
 		}
 	}
 }
 
-// withoutLines gives the text without those that begin with a name.
+// withoutLines returns text without the lines that begin with name.
 func withoutLines(text, name string) string {
 	var kept strings.Builder
 	for line := range strings.Lines(text) {

@@ -9,7 +9,7 @@ import (
 
 func sum(secret string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(secret))) }
 
-// A file is read as people write it, with comments, empty lines and a mark at its start.
+// Parse accepts comments, empty lines, any spacing and a byte-order mark.
 func TestParse(t *testing.T) {
 	ring, err := Parse([]byte("\ufeff# name may\n\nops admin " + sum("ops.1") +
 		"\nnightly\twrite  jobs/ " + strings.ToUpper(sum("nightly.2")) + " # Anna\r\nall.names write " + sum("all.names.3") + "\ngrafana read " + sum("grafana.4")))
@@ -18,7 +18,7 @@ func TestParse(t *testing.T) {
 	}
 	for _, c := range []struct {
 		secret, may string
-		own, other  bool // may it write to jobs/a, and to other/a?
+		own, other  bool // whether the key may write to jobs/a and to other/a
 	}{
 		{"ops.1", "admin", true, true},
 		{"nightly.2", "write jobs/", true, false},
@@ -30,17 +30,17 @@ func TestParse(t *testing.T) {
 			t.Fatalf("%s was not found", c.secret)
 		}
 		if k.May() != c.may || k.MayWrite("jobs/a") != c.own || k.MayWrite("other/a") != c.other {
-			t.Errorf("%s may %q, write jobs/a: %v, other/a: %v", c.secret, k.May(), k.MayWrite("jobs/a"), k.MayWrite("other/a"))
+			t.Errorf("%s has the permission %q (jobs/a: %v, other/a: %v), want %+v", c.secret, k.May(), k.MayWrite("jobs/a"), k.MayWrite("other/a"), c)
 		}
 	}
 	for _, wrong := range []string{"", ".", "ops", "ops.", "ops.2", "ops.1 ", "nightly.1", "nobody.1", "OPS.1", sum("ops.1"), "ops." + sum("ops.1")} {
 		if k := ring.Find(wrong); k != nil {
-			t.Errorf("%q was taken for the key of %s", wrong, k.Name)
+			t.Errorf("Find(%q) returned the key %s, want nil", wrong, k.Name)
 		}
 	}
 }
 
-// A broken file is refused with the line and what is wrong there.
+// The error for an invalid file names the line and the cause.
 func TestParse_Broken(t *testing.T) {
 	good := "ops admin " + sum("ops.1") + "\n"
 	for _, c := range []struct{ text, want string }{

@@ -18,7 +18,7 @@ import (
 	"leasehold/metrics"
 )
 
-// node is a cluster of one that is counted.
+// node is the API of a single-node cluster with metrics.
 type node struct {
 	t   *testing.T
 	api *httpapi.Server
@@ -38,37 +38,37 @@ func newNode(t *testing.T) *node {
 	return &node{t, api}
 }
 
-// ask makes a call such as "POST /v1/acquire", and gives the body of the answer.
-func (n *node) ask(call, body string) string {
+// request sends a request such as "POST /v1/acquire", and returns the response body.
+func (n *node) request(call, body string) string {
 	method, path, _ := strings.Cut(call, " ")
 	w := httptest.NewRecorder()
 	n.api.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
 	return w.Body.String()
 }
 
-// series are the lines of /metrics that are no comments.
+// series returns the lines of /metrics that are not comments.
 func (n *node) series() []string {
-	return slices.DeleteFunc(strings.Split(n.ask("GET /metrics", ""), "\n"), func(line string) bool {
+	return slices.DeleteFunc(strings.Split(n.request("GET /metrics", ""), "\n"), func(line string) bool {
 		return line == "" || strings.HasPrefix(line, "#")
 	})
 }
 
-// What people will look for is counted where the table of the manual says.
+// Requests, waits, grants and the node's state appear in the documented metrics.
 func TestMetrics_Count(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		acquire := func(name, more string) {
-			n.ask("POST /v1/acquire", `{"name":"`+name+`","holder":"h","ttl_ms":1000`+more+`}`)
+			n.request("POST /v1/acquire", `{"name":"`+name+`","holder":"h","ttl_ms":1000`+more+`}`)
 		}
-		acquire("a", "")                                               // at index 3, as the answers say
-		acquire("a", `,"wait_ms":100`)                                 // in vain
-		acquire("a", `,"wait_ms":5000`)                                // until the first expires
-		acquire("a", "")                                               // held
-		n.ask("POST /v1/renew", `{"name":"a","holder":"h","token":1}`) // no such grant
-		n.ask("POST /v1/renew-many", `{"holder":"h","renewals":[{"name":"a","token":1},{"name":"b","token":1}]}`)
-		n.ask("PUT /v1/registers/r", `{"value":"v","token":9}`)
-		n.ask("PUT /v1/registers/r", `{"value":"v","token":8}`)
-		n.ask("GET /nowhere", "")
+		acquire("a", "")                                                   // granted at index 3
+		acquire("a", `,"wait_ms":100`)                                     // times out
+		acquire("a", `,"wait_ms":5000`)                                    // granted when the first grant expires
+		acquire("a", "")                                                   // refused, because the lease is held
+		n.request("POST /v1/renew", `{"name":"a","holder":"h","token":1}`) // no such grant
+		n.request("POST /v1/renew-many", `{"holder":"h","renewals":[{"name":"a","token":1},{"name":"b","token":1}]}`)
+		n.request("PUT /v1/registers/r", `{"value":"v","token":9}`)
+		n.request("PUT /v1/registers/r", `{"value":"v","token":8}`)
+		n.request("GET /nowhere", "")
 		got := n.series()
 		for _, want := range []string{
 			`leasehold_requests_total{call="acquire",code="ok"} 2`,
@@ -78,7 +78,7 @@ func TestMetrics_Count(t *testing.T) {
 			`leasehold_requests_total{call="renew-many",code="ok"} 1`,
 			`leasehold_requests_total{call="put-registers",code="stale_token"} 1`,
 			`leasehold_requests_total{call="none",code="not_found"} 1`,
-			`leasehold_request_seconds_count{call="acquire"} 2`, // the others waited
+			`leasehold_request_seconds_count{call="acquire"} 2`, // the other two acquires waited
 			`leasehold_wait_seconds_count 1`,
 			`leasehold_wait_seconds_bucket{le="0.1"} 0`,
 			`leasehold_wait_seconds_bucket{le="1"} 1`,
@@ -96,7 +96,7 @@ func TestMetrics_Count(t *testing.T) {
 			`leasehold_reload_errors_total{file="keys"} 0`,
 		} {
 			if !slices.Contains(got, want) {
-				t.Errorf("missing: %s", want)
+				t.Errorf("the metrics lack the line %s", want)
 			}
 		}
 		if t.Failed() {
@@ -105,8 +105,8 @@ func TestMetrics_Count(t *testing.T) {
 	})
 }
 
-// However many names and holders there are, the series are the same.
-func TestMetrics_Series(t *testing.T) {
+// The set of series does not grow with the number of lease names, holders or paths.
+func TestMetrics_CardinalityIsBounded(t *testing.T) {
 	rounds := 10
 	if testing.Short() {
 		rounds = 1
@@ -123,39 +123,39 @@ func TestMetrics_Series(t *testing.T) {
 			var all sync.WaitGroup
 			for i := from; i < to; i++ {
 				all.Go(func() {
-					n.ask("POST /v1/acquire", fmt.Sprintf(`{"name":"l%d","holder":"h%d","ttl_ms":3600000}`, i, i))
-					n.ask(fmt.Sprintf("GET /v1/leases/l%d", i), "")
-					n.ask(fmt.Sprintf("GET /nowhere%d", i), "")
+					n.request("POST /v1/acquire", fmt.Sprintf(`{"name":"l%d","holder":"h%d","ttl_ms":3600000}`, i, i))
+					n.request(fmt.Sprintf("GET /v1/leases/l%d", i), "")
+					n.request(fmt.Sprintf("GET /nowhere%d", i), "")
 				})
 			}
 			all.Wait()
 		}
 		use(0, 10)
-		names() // which is a call itself
+		names() // the request for /metrics adds series of its own
 		few := names()
 		for i := range rounds {
 			use(10+999*i, 10+999*(i+1))
 		}
 		if many := names(); !slices.Equal(few, many) || len(many) > 600 {
-			t.Errorf("there are %d series, and were %d", len(many), len(few))
+			t.Errorf("got %d series, want the same %d as before, and at most 600", len(many), len(few))
 		}
 		if !slices.Contains(n.series(), fmt.Sprintf(`leasehold_leases{state="held"} %d`, 10+999*rounds)) {
-			t.Error("there are not so many leases")
+			t.Errorf("the metrics do not report %d held leases", 10+999*rounds)
 		}
 	})
 }
 
-// everyMetric is what a node tells that has answered something.
+// everyMetric returns the /metrics page of a node that has served one request.
 func everyMetric(t *testing.T) (text string) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
-		n.ask("GET /livez", "")
-		text = n.ask("GET /metrics", "")
+		n.request("GET /livez", "")
+		text = n.request("GET /metrics", "")
 	})
 	return text
 }
 
-// What the alerts and the dashboard ask for exists.
+// Every metric that the alerts and the dashboard refer to exists.
 func TestMetrics_Deploy(t *testing.T) {
 	text := everyMetric(t)
 	for _, file := range []string{"../deploy/alerts.yml", "../deploy/grafana.json"} {
@@ -165,12 +165,12 @@ func TestMetrics_Deploy(t *testing.T) {
 		}
 		names := regexp.MustCompile(`\b(leasehold|process|go|raft)_[a-z_]+`).FindAllString(string(content), -1)
 		if len(names) < 10 {
-			t.Errorf("%s names only %q", file, names)
+			t.Errorf("%s refers only to %q, want at least 10 metrics", file, names)
 		}
 		for _, name := range names {
 			family := strings.TrimSuffix(name, "_bucket")
 			if !strings.Contains(text, "\n# TYPE "+family+" ") && !strings.HasPrefix(text, "# HELP "+family) {
-				t.Errorf("%s asks for %s, which does not exist", file, name)
+				t.Errorf("%s refers to %s, which does not exist", file, name)
 			}
 		}
 	}

@@ -6,11 +6,11 @@ import (
 	"testing"
 )
 
-// Prometheus finds nothing to complain of, and its rules fire when they should: for each,
-// testdata/alerts_test.yml has what a cluster in that trouble tells.
+// promtool accepts the metrics and the alert rules, and the alerts fire when they should. For each
+// alert, testdata/alerts_test.yml has the series of a cluster with that problem.
 func TestPromtool(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil {
-		t.Skip("NOT CHECKED: metrics and alerts, for there is no promtool here")
+		t.Skip("NOT CHECKED: metrics and alerts, because promtool is not installed")
 	}
 	check := func(input string, arguments ...string) string {
 		c := exec.Command("promtool", arguments...)

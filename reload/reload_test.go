@@ -15,16 +15,16 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// What is no regular file, or too long, is refused for as long as it is there. The log says
-// so once, and when all is well again.
-func TestFiles_NoRegularFile(t *testing.T) {
+// A path that is not a regular file, or a file that is too long, is not loaded. The error is logged
+// once, and the recovery is logged too.
+func TestFiles_RejectsIrregularOrOversizedFile(t *testing.T) {
 	for _, kind := range []struct {
 		name string
 		make func(path string) error
 	}{
 		{"a FIFO", func(path string) error { return syscall.Mkfifo(path, 0o600) }},
-		{"a folder", func(path string) error { return os.Mkdir(path, 0o700) }},
-		{"a device without an end", func(path string) error { return os.Symlink("/dev/zero", path) }},
+		{"a directory", func(path string) error { return os.Mkdir(path, 0o700) }},
+		{"an endless device", func(path string) error { return os.Symlink("/dev/zero", path) }},
 		{"a file that is too long", func(path string) error { return os.WriteFile(path, make([]byte, maxSize+1), 0o600) }},
 	} {
 		t.Run(kind.name, func(t *testing.T) {
@@ -55,7 +55,7 @@ func TestFiles_NoRegularFile(t *testing.T) {
 				f.reloadIfChanged()
 				f.reloadIfChanged()
 				if inForce != "first" || strings.Count(log.String(), "cannot reload the") != 1 {
-					t.Errorf("%q is in force, and the log says %q", inForce, log.String())
+					t.Errorf("%q is loaded and the log has %q, want the first contents and one error", inForce, log.String())
 				}
 				if err := os.Remove(path); err != nil {
 					t.Fatal(err)
@@ -65,15 +65,15 @@ func TestFiles_NoRegularFile(t *testing.T) {
 				}
 				f.reloadIfChanged()
 				if inForce != next.text || strings.Count(log.String(), next.says) != 1 {
-					t.Errorf("%q is in force, want %q; the log says %q", inForce, next.text, log.String())
+					t.Errorf("%q is loaded, want %q; the log has %q", inForce, next.text, log.String())
 				}
 			}
 		})
 	}
 }
 
-// A file that is being written is taken when it is whole: half a file of keys would refuse the
-// others.
+// A file that is being written is loaded only when it has stopped changing. Loading half of a key
+// file would invalidate the keys in the other half.
 func TestFiles_HalfWritten(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys")
 	write := func(text string) {
@@ -98,7 +98,7 @@ func TestFiles_HalfWritten(t *testing.T) {
 		time.Sleep(Period)
 		f.reloadIfChanged()
 		if want := []string{"one\ntwo\n", "one\ntwo\nthree\n"}; !slices.Equal(inForce, want) {
-			t.Errorf("in force were %q, want %q", inForce, want)
+			t.Errorf("the loaded contents were %q, want %q", inForce, want)
 		}
 	})
 }
@@ -119,7 +119,7 @@ func TestFiles_ReloadDoesNotWaitForThePeriod(t *testing.T) {
 		start := time.Now()
 		f.Reload()
 		if got := <-taken; got != "new" || time.Since(start) != writeTime {
-			t.Errorf("%q was taken after %v", got, time.Since(start))
+			t.Errorf("%q was loaded after %v, want the new contents after %v", got, time.Since(start), writeTime)
 		}
 	})
 }

@@ -53,7 +53,7 @@ func decode(text string) (o object, err error) {
 	return o, err
 }
 
-// Values of every type are read, whatever white space and escapes they are written with.
+// ReadObject reads values of every type, with any white space and escapes.
 func TestReadObject(t *testing.T) {
 	for text, want := range map[string]object{
 		`{"name":"a"}`: {Name: "a"},
@@ -67,7 +67,7 @@ func TestReadObject(t *testing.T) {
 	}
 }
 
-// Whatever could be a mistake is refused, with the field that it stands in.
+// ReadObject rejects any input that could be a mistake, and the error names the field.
 func TestReadObject_Refuses(t *testing.T) {
 	for text, want := range map[string]string{
 		``:                            "body is empty; send one JSON object with the fields name and optionally on, count",

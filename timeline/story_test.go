@@ -17,9 +17,9 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-var update = flag.Bool("update", false, "write the stories in testdata as they are told now")
+var update = flag.Bool("update", false, "write the actual output into the story files in testdata")
 
-// recorded reads what real processes have printed.
+// recorded decodes a file of JSON values that real processes printed.
 func recorded[T any](t *testing.T, file string) (all []T) {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -39,7 +39,8 @@ func recorded[T any](t *testing.T, file string) (all []T) {
 	}
 }
 
-// Two real runs, in which a worker was stopped past its TTL, are told as they were.
+// The text and the diagram for two recorded runs match the files in testdata. In both runs, a
+// worker was paused for longer than its TTL.
 func TestStory_Recorded(t *testing.T) {
 	for _, name := range []string{"refused", "lost-update"} {
 		t.Run(name, func(t *testing.T) {
@@ -62,10 +63,10 @@ func TestStory_Recorded(t *testing.T) {
 					}
 				}
 				if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want) {
-					t.Errorf("%s is not what is told now (-update writes it), %v:\n%s", file, err, got)
+					t.Errorf("%s differs from the output (-update rewrites it; read error: %v):\n%s", file, err, got)
 				}
 			}
-			picture := drawn(t, s)
+			picture := renderSVG(t, s)
 			for _, want := range []string{fmt.Sprintf("belief overlap %d ms", s.OverlapMillis), "paused for 40", "stale belief", `class="overlap"`} {
 				if !strings.Contains(picture, want) {
 					t.Errorf("the picture lacks %q", want)
@@ -75,8 +76,8 @@ func TestStory_Recorded(t *testing.T) {
 	}
 }
 
-// drawn returns the picture, which must be XML.
-func drawn(t *testing.T, s *Story) string {
+// renderSVG returns the story's SVG image, and checks that it is well-formed XML.
+func renderSVG(t *testing.T, s *Story) string {
 	t.Helper()
 	var b bytes.Buffer
 	if err := s.WriteSVG(&b); err != nil {
@@ -86,13 +87,13 @@ func drawn(t *testing.T, s *Story) string {
 		if _, err := d.Token(); errors.Is(err, io.EOF) {
 			return b.String()
 		} else if err != nil {
-			t.Fatalf("the picture is no XML: %v\n%s", err, b.String())
+			t.Fatalf("the SVG image is not well-formed XML: %v\n%s", err, b.String())
 		}
 	}
 }
 
-// said makes a line of a holder, whose token is that of the first letter of its name.
-func said(clock int64, holder, event string, change ...func(*Line)) Line {
+// holderLine returns a line of a holder's output. The token is the first byte of the holder's name.
+func holderLine(clock int64, holder, event string, change ...func(*Line)) Line {
 	l := Line{Event: event, Name: "x", Holder: holder, Token: uint64(holder[0])}
 	l.Stamp(time.UnixMilli(1_000_000+clock), time.Duration(clock)*time.Millisecond)
 	for _, c := range change {
@@ -101,8 +102,9 @@ func said(clock int64, holder, event string, change ...func(*Line)) Line {
 	return l
 }
 
-// Times of belief overlap only while two believe at once. Who hands over in the same
-// millisecond has not met the other, and of one who was killed only what it said counts.
+// An overlap is a period in which two processes both believe that they hold the lease. A handover
+// within the same millisecond is not an overlap. The belief of a killed holder counts only until
+// its last line.
 func TestStory_Overlaps(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -110,21 +112,21 @@ func TestStory_Overlaps(t *testing.T) {
 		want  string
 	}{
 		{"one after the other", []Line{
-			said(0, "a", Held), said(50, "a", Released), said(50, "b", Held), said(90, "b", Released),
+			holderLine(0, "a", Held), holderLine(50, "a", Released), holderLine(50, "b", Held), holderLine(90, "b", Released),
 		}, "0 []"},
 		{"three", []Line{
-			said(0, "a", Held), said(100, "a", Lost), said(40, "b", Held), said(70, "b", Lost), said(60, "c", Held), said(200, "c", Released),
+			holderLine(0, "a", Held), holderLine(100, "a", Lost), holderLine(40, "b", Held), holderLine(70, "b", Lost), holderLine(60, "c", Held), holderLine(200, "c", Released),
 		}, "60 [{{40 100} [a b c]}]"},
 		{"twice", []Line{
-			said(0, "a", Held), said(100, "a", Lost), said(10, "b", Held), said(20, "b", Lost), said(60, "c", Held), said(70, "c", Lost),
+			holderLine(0, "a", Held), holderLine(100, "a", Lost), holderLine(10, "b", Held), holderLine(20, "b", Lost), holderLine(60, "c", Held), holderLine(70, "c", Lost),
 		}, "20 [{{10 20} [a b]} {{60 70} [a c]}]"},
 		{"killed", []Line{
-			said(0, "a", Held), said(30, "a", Uncertain), said(20, "b", Held), said(90, "b", Released),
+			holderLine(0, "a", Held), holderLine(30, "a", Uncertain), holderLine(20, "b", Held), holderLine(90, "b", Released),
 		}, "10 [{{20 30} [a b]}]"},
 		{"two processes of one name", []Line{
-			said(0, "a", Held), said(30, "a", Held, func(l *Line) { l.Token++ }), said(50, "a", Lost), said(70, "a", Released, func(l *Line) { l.Token++ }),
+			holderLine(0, "a", Held), holderLine(30, "a", Held, func(l *Line) { l.Token++ }), holderLine(50, "a", Lost), holderLine(70, "a", Released, func(l *Line) { l.Token++ }),
 		}, "20 [{{30 50} [a]}]"},
-		{"nobody but one", []Line{said(0, "a", Held)}, "0 []"},
+		{"a single holder", []Line{holderLine(0, "a", Held)}, "0 []"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s, err := New("x", tt.lines, nil)
@@ -134,17 +136,17 @@ func TestStory_Overlaps(t *testing.T) {
 			if got := fmt.Sprint(s.OverlapMillis, s.Overlaps); got != tt.want {
 				t.Errorf("got %s, want %s", got, tt.want)
 			}
-			drawn(t, s)
+			renderSVG(t, s)
 		})
 	}
 }
 
-// Of a holder that was killed the last line is not the end of the story: its grant goes
-// on until it expires, and nobody knows what it believed.
+// The story continues after the last line of a killed holder, until its grant expires. What the
+// holder believed in that time is unknown, so the story only notes that its output ends.
 func TestStory_Killed(t *testing.T) {
-	at := said(500, "a", Held).At
-	events := []wire.Event{{Kind: "granted", Name: "x", Holder: "a", Token: 'a', At: said(0, "a", Held).At}, {Kind: "expired", Name: "x", Token: 'a', At: at}}
-	s, err := New("", []Line{said(1, "a", Held)}, events)
+	at := holderLine(500, "a", Held).At
+	events := []wire.Event{{Kind: "granted", Name: "x", Holder: "a", Token: 'a', At: holderLine(0, "a", Held).At}, {Kind: "expired", Name: "x", Token: 'a', At: at}}
+	s, err := New("", []Line{holderLine(1, "a", Held)}, events)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,18 +154,18 @@ func TestStory_Killed(t *testing.T) {
 	if err := s.WriteText(&told); err != nil {
 		t.Fatal(err)
 	}
-	if s.Length != 500 || !strings.Contains(told.String(), "0.001 s  a        output ends") || !strings.Contains(drawn(t, s), ">output ends<") {
-		t.Errorf("it took %d ms:\n%s", s.Length, told.String())
+	if s.Length != 500 || !strings.Contains(told.String(), "0.001 s  a        output ends") || !strings.Contains(renderSVG(t, s), ">output ends<") {
+		t.Errorf("the story lasts %d ms, want 500 ms and a note that the output ends:\n%s", s.Length, told.String())
 	}
 }
 
-// An update is lost if the last value was not made from it. One that was overwritten by
-// somebody who had not read it is not, if its own value comes back.
+// An update is lost if the final value was not derived from it. An update that was overwritten is
+// not lost if a later write is based on its value again.
 func TestStory_LostUpdates(t *testing.T) {
 	wrote := func(clock int64, holder string, read, index uint64) []Line {
 		return []Line{
-			said(clock, holder, Read, func(l *Line) { l.Register, l.Index = "n", read }),
-			said(clock+1, holder, Wrote, func(l *Line) { l.Register, l.Index = "n", index }),
+			holderLine(clock, holder, Read, func(l *Line) { l.Register, l.Index = "n", read }),
+			holderLine(clock+1, holder, Wrote, func(l *Line) { l.Register, l.Index = "n", index }),
 		}
 	}
 	for _, tt := range []struct {
@@ -180,7 +182,7 @@ func TestStory_LostUpdates(t *testing.T) {
 		{"somebody else overwrites", [][]Line{wrote(1, "a", 10, 11), wrote(3, "a", 11, 13)}, []uint64{12}, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			lines := []Line{said(0, "a", Held), said(0, "b", Held)}
+			lines := []Line{holderLine(0, "a", Held), holderLine(0, "b", Held)}
 			var events []wire.Event
 			for _, w := range tt.writes {
 				lines = append(lines, w...)
@@ -200,7 +202,7 @@ func TestStory_LostUpdates(t *testing.T) {
 	}
 }
 
-// Lines that cannot be put together are refused with the reason.
+// New rejects lines that cannot be combined into one story, and the error gives the reason.
 func TestNew_Refuses(t *testing.T) {
 	other := func(l *Line) { l.Name = "y" }
 	for _, tt := range []struct {
@@ -208,25 +210,25 @@ func TestNew_Refuses(t *testing.T) {
 		lines      []Line
 	}{
 		{"", "no lines from leasehold hold", nil},
-		{"", `covers 2 leases, ["x" "y"]`, []Line{said(0, "a", Held), said(0, "b", Held, other)}},
-		{"z", "no lines about lease z", []Line{said(0, "a", Held)}},
-		{"", "cannot be compared", []Line{said(0, "a", Held), said(9, "b", Held, func(l *Line) { l.ClockMillis += 5000 })}},
-		{"", `invalid time "soon"`, []Line{said(0, "a", Held, func(l *Line) { l.At = "soon" })}},
+		{"", `covers 2 leases, ["x" "y"]`, []Line{holderLine(0, "a", Held), holderLine(0, "b", Held, other)}},
+		{"z", "no lines about lease z", []Line{holderLine(0, "a", Held)}},
+		{"", "cannot be compared", []Line{holderLine(0, "a", Held), holderLine(9, "b", Held, func(l *Line) { l.ClockMillis += 5000 })}},
+		{"", `invalid time "soon"`, []Line{holderLine(0, "a", Held, func(l *Line) { l.At = "soon" })}},
 	} {
 		if _, err := New(tt.name, tt.lines, nil); err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%v, want %q", err, tt.want)
+			t.Errorf("got %v, want %q", err, tt.want)
 		}
 	}
 }
 
-// What holders call themselves is no syntax, whatever it looks like.
+// Holder names are escaped, so that they cannot be interpreted as SVG or Mermaid syntax.
 func TestStory_StrangeNames(t *testing.T) {
 	const name = `a;b#1 <b>&"end"`
-	s, err := New("", []Line{said(0, name, Held), said(9, name, Lost)}, nil)
+	s, err := New("", []Line{holderLine(0, name, Held), holderLine(9, name, Lost)}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	drawn(t, s)
+	renderSVG(t, s)
 	var b strings.Builder
 	if err := s.WriteMermaid(&b); err != nil {
 		t.Fatal(err)

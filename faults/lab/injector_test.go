@@ -33,8 +33,8 @@ func ids(list []*lab.Active) string {
 	return strings.Join(all, " ")
 }
 
-// Faults heal by themselves when their time is over, each in its time, and by hand at
-// once. Who watches is told, and the log has one line for each.
+// Each fault heals when its own duration has passed, or immediately when Heal is called. Watchers
+// are notified, and the log has one line for each start and each end.
 func TestInjector_HealsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -50,7 +50,7 @@ func TestInjector_HealsByItself(t *testing.T) {
 			time.Sleep(d)
 			synctest.Wait()
 			if got := ids(b.List()); got != on {
-				t.Errorf("on are %q, want %q", got, on)
+				t.Errorf("the active faults are %q, want %q", got, on)
 			}
 		}
 		at(999*time.Millisecond, "f1 f2 f3")
@@ -59,7 +59,7 @@ func TestInjector_HealsByItself(t *testing.T) {
 		}
 		at(time.Millisecond, "f1 f3")
 		if b.Heal("f2") != nil || !second.Healed() {
-			t.Error("what has healed was healed again")
+			t.Error("f2 should have healed by itself, so that Heal returns nil")
 		}
 		if b.Heal("f3") != third || !third.Healed() || first.Healed() {
 			t.Error("f3 was not healed, or f1 was")
@@ -70,13 +70,13 @@ func TestInjector_HealsByItself(t *testing.T) {
 			t.Errorf("%q were healed at the end, want none; %d changes, want 6", got, changes.Load())
 		}
 		if begun, healed := strings.Count(log.String(), "FAULT begins"), strings.Count(log.String(), "FAULT healed"); begun != 3 || healed != 3 {
-			t.Errorf("%d lines of beginnings and %d of ends, want 3 and 3:\n%s", begun, healed, log.String())
+			t.Errorf("the log reports %d starts and %d ends, want 3 and 3:\n%s", begun, healed, log.String())
 		}
 	})
 }
 
-// No more faults than MaxActive are on at once, none begins on an injector that is
-// closed, and to close it heals all.
+// At most MaxActive faults are active at a time. Close heals them all, and a closed injector
+// rejects new faults. Begin also rejects invalid faults.
 func TestInjector_Bounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := lab.New(nil, 1)
@@ -85,40 +85,41 @@ func TestInjector_Bounds(t *testing.T) {
 			begin(t, b, f)
 		}
 		if b.WallShift() != lab.MaxActive*time.Millisecond {
-			t.Errorf("%d shifts make %v", lab.MaxActive, b.WallShift())
+			t.Errorf("%d shifts of 1ms add up to %v", lab.MaxActive, b.WallShift())
 		}
 		if _, err := b.Begin(f); err == nil || !strings.Contains(err.Error(), "64 faults is already active") {
-			t.Errorf("one more: %v", err)
+			t.Errorf("Begin beyond MaxActive: got %v, want an error that names the limit", err)
 		}
 		b.Close()
 		b.Close()
 		if _, err := b.Begin(f); err == nil || !b.Empty() {
-			t.Errorf("a closed injector: %v", err)
+			t.Errorf("Begin after Close: got %v, want an error and no active faults", err)
 		}
 		for _, bad := range []faults.Fault{{}, {Kind: faults.Kill, DurationMillis: 1}, {Kind: faults.Cut}} {
 			if _, err := lab.New(nil, 1).Begin(bad); err == nil {
-				t.Errorf("%+v has begun", bad)
+				t.Errorf("Begin accepted the invalid fault %+v", bad)
 			}
 		}
 	})
 }
 
-// An injector that is not there has nothing on it.
+// A nil injector has no active faults, and querying it does not allocate.
 func TestInjector_Nil(t *testing.T) {
 	var b *lab.Injector
 	b.Close()
 	if !b.Empty() || b.WallShift() != 0 || b.DropsReply("/", true) || len(b.List()) != 0 || time.Since(b.WallTime()) > time.Minute {
-		t.Error("something is on")
+		t.Error("a nil injector reports an active fault")
 	}
 	for range b.On(faults.Cut) {
-		t.Error("a cut is on")
+		t.Error("a nil injector reports an active cut")
 	}
 	if n := testing.AllocsPerRun(100, func() { b.Empty(); b.DropsReply("/", true); b.WallShift() }); n != 0 {
-		t.Errorf("to ask costs %v allocations", n)
+		t.Errorf("querying a nil injector made %v allocations, want 0", n)
 	}
 }
 
-// So many answers are dropped as were asked for, of the requests that are meant.
+// A drop_reply fault drops exactly Count responses: responses for its Path, or to any write if it
+// has no Path.
 func TestInjector_DropsReply_Counts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := lab.New(nil, 1)
@@ -131,12 +132,12 @@ func TestInjector_DropsReply_Counts(t *testing.T) {
 			got = append(got, fmt.Sprint(b.DropsReply(path, writes == "w")))
 		}
 		if want := []string{"true", "true", "false", "true", "true", "false"}; !slices.Equal(got, want) || !b.Empty() {
-			t.Errorf("dropped: %v, want %v; left on: %s", got, want, ids(b.List()))
+			t.Errorf("dropped: %v, want %v; faults still active: %s", got, want, ids(b.List()))
 		}
 	})
 }
 
-// What is random is the same for the same seed.
+// The same seed gives the same random numbers.
 func TestInjector_Random_Seed(t *testing.T) {
 	roll := func(seed uint64) (all []int64) {
 		b := lab.New(nil, seed)
@@ -146,6 +147,6 @@ func TestInjector_Random_Seed(t *testing.T) {
 		return all
 	}
 	if !slices.Equal(roll(3), roll(3)) || slices.Equal(roll(3), roll(4)) {
-		t.Errorf("%v, %v and %v", roll(3), roll(3), roll(4))
+		t.Errorf("seeds 3, 3 and 4 gave %v, %v and %v, want only the first two to be equal", roll(3), roll(3), roll(4))
 	}
 }
