@@ -9,7 +9,7 @@ import (
 	"leasehold/cluster"
 )
 
-// A disk in memory is judged as a data folder with the same contents would be.
+// OpensAsFolder checks an in-memory disk by the same rules as a data directory with the same contents.
 func TestDisk_OpensAsFolder(t *testing.T) {
 	d := NewDisk()
 	s, err := d.Open()
@@ -20,7 +20,7 @@ func TestDisk_OpensAsFolder(t *testing.T) {
 		t.Helper()
 		err := d.OpensAsFolder()
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("got %v, want %q", err, want)
+			t.Errorf("OpensAsFolder returned %v, want an error containing %q (no error if empty)", err, want)
 		}
 	}
 	must := func(err error) {

@@ -12,12 +12,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A stopped node is read as far as it would go on itself, whatever it was about to write.
-func TestFolder_Replay(t *testing.T) {
+// Replay reads the same snapshot and entries that the node would use after a restart, whichever write
+// the node was interrupted in.
+func TestFolder_Replay_ReadsWhatARestartWouldUse(t *testing.T) {
 	for _, tt := range interrupted {
 		t.Run(tt.name, func(t *testing.T) {
 			path := t.TempDir()
-			if err := interruptedIn(t, path, tt.snapshot, tt.log).Close(); err != nil {
+			if err := openWithState(t, path, tt.snapshot, tt.log).Close(); err != nil {
 				t.Fatal(err)
 			}
 			f, snapshots := &Folder{Path: path, Logger: hclog.NewNullLogger()}, 0
@@ -26,7 +27,7 @@ func TestFolder_Replay(t *testing.T) {
 				func(io.Reader) error { snapshots++; return nil },
 				func(l *raft.Log) error { got = append(got, l.Index); return nil })
 			if err != nil || snapshots > 1 || (snapshots == 1) != (tt.snapshot.Index > 0) {
-				t.Errorf("%d snapshots, %v", snapshots, err)
+				t.Errorf("Replay restored %d snapshots and returned %v, want no error and one snapshot if the directory has any", snapshots, err)
 			}
 			if tt.want != nil {
 				for i := max(tt.want[0], tt.snapshot.Index+1); i <= tt.want[1]; i++ {
@@ -40,30 +41,30 @@ func TestFolder_Replay(t *testing.T) {
 	}
 }
 
-// An entry that is missing is not passed over.
-func TestFolder_Replay_Gap(t *testing.T) {
+// The snapshot ends at index 3 and the log begins at index 5, so entry 4 is missing.
+func TestFolder_Replay_ReportsAMissingEntry(t *testing.T) {
 	f := folderWith(t, 3, [2]uint64{5, 9})
 	err := f.Replay(func(io.Reader) error { return nil }, func(*raft.Log) error { return nil })
 	if err == nil || !strings.Contains(err.Error(), "entry 4") {
-		t.Errorf("got %v", err)
+		t.Errorf("Replay returned %v, want an error that names entry 4", err)
 	}
 }
 
-// A folder that was not finished is refused by a node, and so is a second attempt to make it:
-// nobody is to take it for an empty one.
-func TestFolder_Create_CutOff(t *testing.T) {
+// If Create is interrupted, the directory must not be mistaken for an empty one: both Open and a
+// second Create refuse it. After the directory is removed, Create succeeds exactly once.
+func TestFolder_Create_Interrupted_LeavesAnUnusableDirectory(t *testing.T) {
 	f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger()}
 	id, begin := Identity{ID: "n1", Incarnation: "i", Formed: true}, raft.SnapshotMeta{Index: 1 << 50, Term: 7}
-	power := errors.New("the power fails")
-	if err := f.Create(id, begin, func(io.Writer) error { return power }); !errors.Is(err, power) {
+	errPowerCut := errors.New("the power fails")
+	if err := f.Create(id, begin, func(io.Writer) error { return errPowerCut }); !errors.Is(err, errPowerCut) {
 		t.Fatal(err)
 	}
 	write := func(out io.Writer) error { _, err := io.WriteString(out, "state"); return err }
 	if err := f.Create(id, begin, write); err == nil || f.IsFresh() {
-		t.Errorf("it can be used: %v", err)
+		t.Errorf("a second Create returned %v and IsFresh = %v, want an error and false", err, f.IsFresh())
 	}
 	if s, err := f.Open(); err == nil {
-		t.Errorf("a node starts on it, as %+v", s.Identity)
+		t.Errorf("Open accepted the incomplete directory, with the identity %+v", s.Identity)
 	}
 
 	if err := os.RemoveAll(f.Path); err != nil {
@@ -73,7 +74,7 @@ func TestFolder_Create_CutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := f.Create(id, begin, write); err == nil || !strings.Contains(err.Error(), "already belongs to node n1") {
-		t.Errorf("a second time: %v", err)
+		t.Errorf("Create on a complete directory returned %v, want an error that names its node", err)
 	}
 	s, err := f.Open()
 	if err != nil {
@@ -81,6 +82,6 @@ func TestFolder_Create_CutOff(t *testing.T) {
 	}
 	defer s.Close()
 	if kept, err := s.Snapshots.List(); err != nil || len(kept) != 1 || kept[0].Index != begin.Index || kept[0].Term != begin.Term {
-		t.Errorf("%+v, %v", kept, err)
+		t.Errorf("List returned %+v, %v, want one snapshot with the index and term that were passed to Create", kept, err)
 	}
 }

@@ -53,10 +53,10 @@ func TestLogCache_ForgetsTruncatedEntries(t *testing.T) {
 	}
 	var entry raft.Log
 	if err := cache.GetLog(3, &entry); !errors.Is(err, raft.ErrLogNotFound) {
-		t.Errorf("the truncated entry: got %+v, %v", entry, err)
+		t.Errorf("GetLog of a truncated entry returned %+v, %v, want ErrLogNotFound", entry, err)
 	}
 	if err := errors.Join(cache.StoreLog(&raft.Log{Index: 2, Term: 2}), cache.GetLog(2, &entry)); err != nil || entry.Term != 2 {
-		t.Errorf("the replaced entry: got %+v, %v", entry, err)
+		t.Errorf("GetLog of a replaced entry returned %+v, %v, want the entry of term 2", entry, err)
 	}
 }
 
@@ -65,6 +65,8 @@ type discardLog struct{ raft.LogStore }
 
 func (discardLog) StoreLogs([]*raft.Log) error { return nil }
 
+// On a leader, Raft passes a pointer into the future of a proposal. A cache that kept this pointer
+// would keep the whole future in memory.
 func TestLogCache_DoesNotRetainTheFutureOfAnEntry(t *testing.T) {
 	cache, entry := &logCache{LogStore: discardLog{}}, &raft.Log{Index: 1}
 	future := weak.Make(entry)

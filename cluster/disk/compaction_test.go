@@ -9,7 +9,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// newBoltLog has entries 11 to last.
+// newBoltLog returns a Bolt log store that contains the entries from 11 to last.
 func newBoltLog(t *testing.T, last uint64) *raftboltdb.BoltStore {
 	t.Helper()
 	log, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(t.TempDir(), "raft.db"), NoSync: true})
@@ -27,14 +27,14 @@ func newBoltLog(t *testing.T, last uint64) *raftboltdb.BoltStore {
 	return log
 }
 
-// What is deleted is exactly what was to be deleted, however many steps it takes.
-func TestInSteps(t *testing.T) {
+// deleteInSteps deletes exactly the requested range, however many steps that takes.
+func TestDeleteInSteps_DeletesExactlyTheRange(t *testing.T) {
 	const last = 11 + 2*compactionStep
 	for _, test := range []struct{ first, last, begins, ends uint64 }{
 		{11, 10 + compactionStep, 11 + compactionStep, last},
 		{11, 11 + compactionStep, 12 + compactionStep, last},
 		{11, last - 1, last, last},
-		{1, last - 7, last - 6, last}, // as Raft asks when it has forgotten where the log begins
+		{1, last - 7, last - 6, last}, // Raft requests this when it does not know the first index
 		{5000, last, 11, 4999},
 		{11, last, 0, 0},
 		{3, 9, 11, last},
@@ -47,17 +47,17 @@ func TestInSteps(t *testing.T) {
 			begins, _ := log.FirstIndex()
 			ends, _ := log.LastIndex()
 			if begins != test.begins || ends != test.ends {
-				t.Errorf("left are %d to %d, want %d to %d", begins, ends, test.begins, test.ends)
+				t.Errorf("the remaining entries are %d to %d, want %d to %d", begins, ends, test.begins, test.ends)
 			}
 		})
 	}
 }
 
-// Entries are written while a long log is compacted.
-func TestInSteps_LetsWritersIn(t *testing.T) {
+// New entries can be written between the steps of a long compaction.
+func TestDeleteInSteps_AllowsWritesBetweenSteps(t *testing.T) {
 	const last = 11 + 8*compactionStep
 	log := newBoltLog(t, last)
-	next, between := uint64(last+1), 0 // writes to a log that had lost a part of its beginning
+	next, between := uint64(last+1), 0 // between counts the writes after the first step
 	err := deleteInSteps(log, 11, last-1, func(from, to uint64) error {
 		if begins, err := log.FirstIndex(); err == nil && begins > 11 {
 			between++

@@ -15,8 +15,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// folderWith makes the folder of a node as released versions did. Its log holds the entries from..to for
-// each pair, with a snapshot up to an index unless that is 0.
+// folderWith creates a data directory in the format of released versions, with the log in raft.db.
+// Each pair in entries is an inclusive range of log indexes. If snapshot is not 0, the directory also
+// has a snapshot at that index.
 func folderWith(t *testing.T, snapshot uint64, entries ...[2]uint64) *Folder {
 	t.Helper()
 	f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger(), Database: true}
@@ -54,15 +55,16 @@ func takeSnapshot(s *Stores, index uint64) error {
 	return errors.Join(err, sink.Close())
 }
 
-// A node that is killed while it deletes an old snapshot starts again, and deletes what
-// is left of it. The newest two are never deleted, so there a missing file is damage.
+// A node that is killed while it deletes an old snapshot can restart, and then deletes the rest of
+// that snapshot. The two newest snapshots are never deleted, so a file that is missing from one of
+// them is reported as damage.
 func TestFolder_PartlyDeletedSnapshot(t *testing.T) {
 	for _, lacks := range [][]string{{"meta.json"}, {"state.bin"}, {"meta.json", "state.bin"}} {
 		for newer := range uint64(4) {
-			f := folderWith(t, 9, [2]uint64{1, 40}) // 9 is less than 10, but not as a word
+			f := folderWith(t, 9, [2]uint64{1, 40}) // 9 sorts before 10 as a number, but not as a string
 			old, err := filepath.Glob(filepath.Join(f.Path, snapshotsDir, "*"))
 			if err != nil || len(old) != 1 {
-				t.Fatal(old, err)
+				t.Fatalf("Glob returned %v, %v, want one snapshot", old, err)
 			}
 			aside := filepath.Join(t.TempDir(), "old")
 			s, err := f.Open()
@@ -83,16 +85,16 @@ func TestFolder_PartlyDeletedSnapshot(t *testing.T) {
 			s, err = f.Open()
 			if newer < snapshotsKept {
 				if err == nil || !strings.Contains(err.Error(), "is damaged") {
-					t.Errorf("without %v and with %d newer ones: got %v, want it damaged", lacks, newer, err)
+					t.Errorf("snapshot without %v, %d newer snapshots: Open returned %v, want a report of damage", lacks, newer, err)
 				}
 				continue
 			}
 			if err != nil {
-				t.Errorf("without %v and with %d newer ones: %v", lacks, newer, err)
+				t.Errorf("snapshot without %v, %d newer snapshots: Open failed: %v", lacks, newer, err)
 				continue
 			}
 			if _, err := os.Stat(old[0]); err == nil {
-				t.Errorf("without %v: what is left of the snapshot stays", lacks)
+				t.Errorf("snapshot without %v: Open did not delete its remaining files", lacks)
 			}
 			if err := s.Close(); err != nil {
 				t.Error(err)
@@ -101,8 +103,8 @@ func TestFolder_PartlyDeletedSnapshot(t *testing.T) {
 	}
 }
 
-// While somebody reads the newest snapshot, the node takes another and deletes the oldest. That is
-// no damage.
+// While ReadSnapshots reads the newest snapshot, the running node takes another snapshot and deletes
+// the oldest. ReadSnapshots must not report the deleted snapshot as damaged.
 func TestFolder_ReadSnapshots_OfRunningNode(t *testing.T) {
 	f := folderWith(t, 9, [2]uint64{1, 40})
 	s, err := f.Open()
@@ -119,18 +121,18 @@ func TestFolder_ReadSnapshots_OfRunningNode(t *testing.T) {
 		return takeSnapshot(s, next)
 	})
 	if err != nil || len(files) != 1 || files[0].Index != 10 || files[0].Err != nil {
-		t.Errorf("got %+v, %v, want the newest alone", files, err)
+		t.Errorf("ReadSnapshots returned %+v, %v, want only the intact snapshot at index 10", files, err)
 	}
 }
 
-// A node that was sent a snapshot keeps the few entries it had long before it.
-// Such a gap in its log is in order; one that the snapshot does not cover is not.
+// A node that has installed a snapshot from the leader may still have much older entries, so its log
+// has a gap. Open accepts a gap only if the snapshot covers it.
 func TestFolder_GapInTheLog(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		snapshot uint64
 		entries  [][2]uint64
-		want     string // empty: it opens
+		want     string // part of the expected error, or empty if Open must succeed
 	}{
 		{"none", 0, [][2]uint64{{1, 9}}, ""},
 		{"covered", 20, [][2]uint64{{1, 4}, {21, 25}}, ""},
@@ -148,18 +150,18 @@ func TestFolder_GapInTheLog(t *testing.T) {
 				s.Close()
 			}
 			if got := fmt.Sprint(err); tt.want == "" && err != nil || !strings.Contains(got, tt.want) {
-				t.Errorf("got %v, want %q", err, tt.want)
+				t.Errorf("Open returned %v, want an error containing %q (no error if empty)", err, tt.want)
 			}
 		})
 	}
 }
 
-// A term that is older than what was written or snapshot in it has been lost, and the
-// vote with it.
-func TestFolder_TermThatDoesNotFit_Refuses(t *testing.T) {
+// If the stored term is older than the term of a log entry, or is not a plausible number, then the
+// real term and the vote have been lost. Open refuses such a directory.
+func TestFolder_InvalidTerm_IsRefused(t *testing.T) {
 	for name, spoil := range map[string]func(s *Stores) error{
 		"older than the entry": func(s *Stores) error { return s.Stable.SetUint64([]byte(termKey), 0) },
-		"beyond all elections": func(s *Stores) error { return s.Stable.SetUint64([]byte(termKey), 1<<63+3) },
+		"implausibly large":    func(s *Stores) error { return s.Stable.SetUint64([]byte(termKey), 1<<63+3) },
 		"not a number":         func(s *Stores) error { return s.Stable.Set([]byte(termKey), []byte("7")) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -174,30 +176,30 @@ func TestFolder_TermThatDoesNotFit_Refuses(t *testing.T) {
 			}
 			if s, err := f.Open(); err == nil {
 				s.Close()
-				t.Error("it opens")
+				t.Error("Open succeeded, want an error")
 			}
 		})
 	}
 }
 
-// The log is missing once it is no longer the file that was opened, whether it
-// was deleted, moved with its folder, or replaced.
+// Missing reports an error as soon as the path of the log no longer refers to the file that was
+// opened, because the file was deleted, moved with its directory, or replaced.
 func TestFolder_Missing(t *testing.T) {
 	for name, remove := range map[string]func(f *Folder) error{
-		"deleted":        func(f *Folder) error { return os.RemoveAll(f.Path) },
-		"moved":          func(f *Folder) error { return os.Rename(f.Path, f.Path+"-2") },
-		"log deleted":    func(f *Folder) error { return os.Remove(f.path(databaseFile)) },
-		"log replaced":   func(f *Folder) error { return ReplaceFile(f.path(databaseFile), (*os.File).Sync) },
-		"folder emptied": func(f *Folder) error { return errors.Join(os.RemoveAll(f.Path), os.Mkdir(f.Path, 0o755)) },
+		"deleted":           func(f *Folder) error { return os.RemoveAll(f.Path) },
+		"moved":             func(f *Folder) error { return os.Rename(f.Path, f.Path+"-2") },
+		"log deleted":       func(f *Folder) error { return os.Remove(f.path(databaseFile)) },
+		"log replaced":      func(f *Folder) error { return ReplaceFile(f.path(databaseFile), (*os.File).Sync) },
+		"directory emptied": func(f *Folder) error { return errors.Join(os.RemoveAll(f.Path), os.Mkdir(f.Path, 0o755)) },
 	} {
-		t.Run(name, func(t *testing.T) { isMissed(t, remove, "raft.db was deleted, moved or replaced") })
+		t.Run(name, func(t *testing.T) { checkMissingAfter(t, remove, "raft.db was deleted, moved or replaced") })
 	}
 	t.Run("segments deleted", func(t *testing.T) {
-		isMissed(t, func(f *Folder) error { return os.RemoveAll(f.path(segmentsDir)) }, ".wal was deleted, moved or replaced")
+		checkMissingAfter(t, func(f *Folder) error { return os.RemoveAll(f.path(segmentsDir)) }, ".wal was deleted, moved or replaced")
 	})
 }
 
-func isMissed(t *testing.T, remove func(f *Folder) error, want string) {
+func checkMissingAfter(t *testing.T, remove func(f *Folder) error, want string) {
 	t.Helper()
 	f := &Folder{Path: filepath.Join(t.TempDir(), "data"), Logger: hclog.NewNullLogger()}
 	s, err := f.Open()
@@ -206,17 +208,18 @@ func isMissed(t *testing.T, remove func(f *Folder) error, want string) {
 	}
 	defer s.Close()
 	if err := errors.Join(s.Save(Identity{ID: "n1", Incarnation: "i"}), s.Missing()); err != nil {
-		t.Fatalf("before: %v", err)
+		t.Fatalf("Save or Missing failed before anything was removed: %v", err)
 	}
 	if err := remove(f); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Missing(); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("got %v, want %q", err, want)
+		t.Errorf("Missing returned %v, want an error containing %q", err, want)
 	}
 }
 
-// Other users of the machine can read nothing in the folder: they may have no key.
+// Other users of the machine cannot read anything in the data directory, because they may not have an
+// API key.
 func TestFolder_IsPrivate(t *testing.T) {
 	f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger()}
 	s, err := f.Open()
@@ -229,17 +232,17 @@ func TestFolder_IsPrivate(t *testing.T) {
 	}
 	inside, err := os.ReadDir(f.Path)
 	if err != nil || len(inside) != 4 {
-		t.Fatal(inside, err)
+		t.Fatalf("ReadDir returned %v, %v, want 4 entries", inside, err)
 	}
 	for _, e := range inside {
 		if info, err := e.Info(); err != nil || info.Mode().Perm()&0o077 != 0 {
-			t.Errorf("%v, %v", info, err)
+			t.Errorf("Info of %s returned %v, %v, want no permissions for group and others", e.Name(), info, err)
 		}
 	}
 }
 
-// A folder from a machine whose pages are of another size opens: those of a database are
-// as large as on the machine where it was made.
+// A Bolt database keeps the page size of the machine that created it. A data directory that was copied
+// from a machine with a different page size must still open.
 func TestFolder_PagesOfAnotherMachine(t *testing.T) {
 	for _, size := range []int{1 << 10, 4 << 10, 16 << 10, 64 << 10} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -253,7 +256,7 @@ func TestFolder_PagesOfAnotherMachine(t *testing.T) {
 			}
 			entry := &raft.Log{Index: 1, Term: 1, Type: raft.LogNoop}
 			err = errors.Join(checksumLog{log}.StoreLog(entry), log.SetUint64([]byte(termKey), 1), log.Close())
-			if err := errors.Join(err, cutSpareRoom(f.path(databaseFile))); err != nil {
+			if err := errors.Join(err, truncateUnusedPages(f.path(databaseFile))); err != nil {
 				t.Fatal(err)
 			}
 			for range 2 {
@@ -262,7 +265,7 @@ func TestFolder_PagesOfAnotherMachine(t *testing.T) {
 					t.Fatal(err)
 				}
 				if last, err := s.Log.LastIndex(); last != 1 {
-					t.Errorf("its last entry is %d, %v", last, err)
+					t.Errorf("LastIndex = %d, %v, want 1", last, err)
 				}
 				s.Close()
 			}
@@ -270,9 +273,9 @@ func TestFolder_PagesOfAnotherMachine(t *testing.T) {
 	}
 }
 
-// cutSpareRoom removes the pages at the end of a database that are not in use yet. With small
-// pages it then has less than four pages of this machine.
-func cutSpareRoom(path string) error {
+// truncateUnusedPages removes the unused pages at the end of a database. If the database has small pages, the
+// file is then shorter than four pages of this machine.
+func truncateUnusedPages(path string) error {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})
 	if err != nil {
 		return err

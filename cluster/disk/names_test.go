@@ -68,7 +68,7 @@ func TestFolder_WithoutHardLinks_NamesTheRequirement(t *testing.T) {
 		link = func(from, to string) error { return &os.LinkError{Op: "link", Old: from, New: to, Err: errno} }
 		_, err := (&Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger()}).Open()
 		if err == nil || strings.Contains(err.Error(), "must support hard links") != isCause {
-			t.Errorf("%v: got %v", errno, err)
+			t.Errorf("link failed with %v: Open returned %v, want an error (mentioning hard links: %v)", errno, err, isCause)
 		}
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// When the power fails during a write, some of its sectors are on the disk and others
-// are not. Whichever they are, the node starts, and finds the log as it was before that
-// write, of which nobody had been told yet, or with all of it.
+// If the power fails during a write, only some of its sectors reach the disk. Whichever sectors those
+// are, the node restarts with either the whole write or none of it. Losing the write is safe, because
+// it had not been acknowledged yet.
 func TestFolder_PowerCut_LosesNothingAnswered(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	f := folderWith(t, 0, [2]uint64{1, 20})
@@ -34,17 +34,17 @@ func TestFolder_PowerCut_LosesNothingAnswered(t *testing.T) {
 		was, before := logOf(t, s), contentOf(t, f)
 		write(t, s, r)
 		is, after := logOf(t, s), contentOf(t, f)
-		switch got := restarted(t, torn(r, before, after)); got {
+		switch got := logAfterRestart(t, torn(r, before, after)); got {
 		case was:
 			undone++
 		case is:
 			done++
 		default:
-			t.Fatalf("the log is neither as before the write nor as after it:\n%s\nbefore:\n%s\nafter:\n%s", got, was, is)
+			t.Fatalf("the recovered log matches neither the log before the write nor the log after it:\n%s\nbefore:\n%s\nafter:\n%s", got, was, is)
 		}
 	}
 	if undone < 10 || done < 3 {
-		t.Errorf("%d writes were undone and %d done; this test shows little", undone, done)
+		t.Errorf("%d writes were lost and %d survived, want at least 10 and 3 to cover both outcomes", undone, done)
 	}
 }
 
@@ -80,8 +80,8 @@ func TestFolder_NewNames_AreFsynced(t *testing.T) {
 	}
 }
 
-// write appends a few entries, or deletes some at the beginning, as after a snapshot, or at
-// the end, as a new leader makes a follower do.
+// write makes one random change to the log. It appends a few entries, deletes a prefix as compaction
+// does, or deletes a suffix as a follower does after a conflict with a new leader.
 func write(t *testing.T, s *Stores, r *rand.Rand) {
 	t.Helper()
 	first, err := s.Log.FirstIndex()
@@ -109,9 +109,9 @@ func write(t *testing.T, s *Stores, r *rand.Rand) {
 	}
 }
 
-// torn is what a power cut between two states of raft.db may leave. First the pages are
-// written, in any order, and when all of them are on the disk, one of the two meta pages,
-// whose content fits into a sector.
+// torn returns the contents that raft.db may have if the power fails between the states before and
+// after. Bolt first writes the data pages, in any order. When all of them are on disk, it writes one
+// of the two meta pages, whose contents fit into a single sector.
 func torn(r *rand.Rand, before, after []byte) []byte {
 	const sector = 512
 	metas := 2 * os.Getpagesize()
@@ -140,8 +140,8 @@ func contentOf(t *testing.T, f *Folder) []byte {
 	return data
 }
 
-// restarted is the log that a node finds in such a file.
-func restarted(t *testing.T, file []byte) string {
+// logAfterRestart opens a data directory whose raft.db has the given contents, and describes its log.
+func logAfterRestart(t *testing.T, file []byte) string {
 	t.Helper()
 	f := folderWith(t, 500, [2]uint64{1, 1}) // the snapshot covers what was deleted
 	if err := os.WriteFile(f.path(databaseFile), file, 0o600); err != nil {
@@ -155,7 +155,7 @@ func restarted(t *testing.T, file []byte) string {
 	return logOf(t, s)
 }
 
-// logOf says which entries there are, with a checksum of each.
+// logOf lists the index and checksum of every log entry.
 func logOf(t *testing.T, s *Stores) string {
 	t.Helper()
 	first, err := s.Log.FirstIndex()

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A folder keeps the form in which it was made, whatever a later start asks for: a node that
-// looked for its log in the other place would find none.
-func TestFolder_KeepsItsForm(t *testing.T) {
+// A data directory keeps the log format that it was created with (raft.db or segments), even if a
+// later start requests the other format. Otherwise the node would find an empty log.
+func TestFolder_KeepsItsLogFormat(t *testing.T) {
 	for _, database := range []bool{true, false} {
 		f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger(), Database: database}
 		for i := range uint64(4) {
@@ -26,18 +26,18 @@ func TestFolder_KeepsItsForm(t *testing.T) {
 				s.Log.StoreLog(&raft.Log{Index: i + 1, Term: 1, Type: raft.LogNoop}))
 			last, lastErr := s.Log.LastIndex()
 			if err := errors.Join(err, lastErr, s.Close()); err != nil || last != i+1 {
-				t.Errorf("in raft.db %v, start %d: the last entry is %d, %v", database, i+1, last, err)
+				t.Errorf("created with Database=%v, start %d: LastIndex = %d, %v, want one entry per start", database, i+1, last, err)
 			}
 			f.Database = !f.Database
 		}
 		if _, err := os.Stat(f.path(segmentsDir)); errors.Is(err, os.ErrNotExist) != database {
-			t.Errorf("in raft.db %v: %v", database, err)
+			t.Errorf("created with Database=%v: Stat of the segments directory returned %v, want it to exist only without Database", database, err)
 		}
 	}
 }
 
-// Released versions would take a folder with segments for one with an empty log. They know
-// version 1 alone, and refuse any other.
+// Released versions that do not know segments would see an empty log in such a directory. They accept
+// only version 1 of node.json, so writing version 2 makes them refuse the directory.
 func TestFolder_SegmentsHaveAnotherVersion(t *testing.T) {
 	f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger()}
 	s, err := f.Open()
@@ -49,11 +49,12 @@ func TestFolder_SegmentsHaveAnotherVersion(t *testing.T) {
 	}
 	data, err := os.ReadFile(f.path(identityFile))
 	if err != nil || !strings.Contains(string(data), `"version": 2`) {
-		t.Errorf("node.json is %s, %v", data, err)
+		t.Errorf("node.json is %s, %v, want version 2", data, err)
 	}
 }
 
-// A first start that was interrupted before it had an identity can be repeated, in either form.
+// A first start that was interrupted before it saved an identity can be repeated, with either log
+// format.
 func TestFolder_FirstStartRepeated(t *testing.T) {
 	f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger()}
 	for range 4 {
@@ -61,19 +62,19 @@ func TestFolder_FirstStartRepeated(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Raft was about to delete that file.
+		// Raft creates and deletes this file to test its permissions. A crash can leave it behind.
 		if err := errors.Join(s.Close(), os.WriteFile(f.path("snapshots/permTest"), nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		f.Database = !f.Database
 	}
 	if !f.IsFresh() {
-		t.Error("the folder is no longer fresh")
+		t.Error("IsFresh = false after interrupted first starts, want true")
 	}
 }
 
-// A node.json of an earlier version has no conflict. A conflict that is saved and cleared leaves the
-// file as it was, so the earlier version can still use it.
+// The node.json of an earlier version has no conflict field. Saving a conflict and then clearing it
+// restores the original file, so the earlier version can still use the directory.
 func TestFolder_Conflict_KeepsAnEarlierIdentity(t *testing.T) {
 	const earlier = `{
   "version": 1,
@@ -97,17 +98,17 @@ func TestFolder_Conflict_KeepsAnEarlierIdentity(t *testing.T) {
 	}
 	s, err := f.Open()
 	if err != nil || s.Identity.Conflict != "" {
-		t.Fatalf("got %+v, %v", s, err)
+		t.Fatalf("Open returned %+v, %v, want an identity without a conflict", s, err)
 	}
 	s.Identity.Conflict = "another life"
 	if err := errors.Join(s.Save(s.Identity), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if id, err := f.ClearConflict(); err != nil || id.Conflict != "another life" {
-		t.Errorf("ClearConflict returns %+v, %v", id, err)
+		t.Errorf("ClearConflict returned %+v, %v, want the identity with the saved conflict", id, err)
 	}
 	if data, err := os.ReadFile(f.path(identityFile)); err != nil || string(data) != earlier {
-		t.Errorf("node.json is %s, %v", data, err)
+		t.Errorf("node.json is %s, %v, want the original contents", data, err)
 	}
 }
 

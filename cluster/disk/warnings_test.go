@@ -14,11 +14,11 @@ import (
 	"leasehold/cluster/disk"
 )
 
-// warningsOf opens a folder, appends an entry, and returns what was logged.
+// warningsOf opens a data directory, appends an entry, and returns the warnings that were logged.
 func warningsOf(t *testing.T, f disk.Folder) string {
 	t.Helper()
-	var said strings.Builder
-	f.Logger = hclog.New(&hclog.LoggerOptions{Output: &said, Level: hclog.Warn})
+	var logged strings.Builder
+	f.Logger = hclog.New(&hclog.LoggerOptions{Output: &logged, Level: hclog.Warn})
 	s, err := f.Open()
 	if err != nil {
 		t.Fatal(err)
@@ -29,10 +29,11 @@ func warningsOf(t *testing.T, f disk.Folder) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return said.String()
+	return logged.String()
 }
 
-// A disk that loses writes looks like a power cut, so the operator hears of what is discarded.
+// A disk that loses writes looks the same as a power cut, so Open warns the operator when it discards
+// an incomplete write.
 func TestFolder_IncompleteWrite_Warns(t *testing.T) {
 	f := disk.Folder{Path: t.TempDir()}
 	warningsOf(t, f)
@@ -45,21 +46,22 @@ func TestFolder_IncompleteWrite_Warns(t *testing.T) {
 	if err := os.WriteFile(files[0], data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if said := warningsOf(t, f); !strings.Contains(said, "incomplete write") || !strings.Contains(said, filepath.Base(files[0])) {
-		t.Errorf("it said %q", said)
+	if logged := warningsOf(t, f); !strings.Contains(logged, "incomplete write") || !strings.Contains(logged, filepath.Base(files[0])) {
+		t.Errorf("Open logged %q, want a warning about an incomplete write that names the segment", logged)
 	}
-	if said := warningsOf(t, f); said != "" {
-		t.Errorf("the next time it said %q", said)
+	if logged := warningsOf(t, f); logged != "" {
+		t.Errorf("the next Open logged %q, want no warning", logged)
 	}
 }
 
-// Who asks for the log in a database, to go back to an older version, hears if that has no effect.
+// An operator may request the raft.db format in order to downgrade. If the directory already uses
+// segments, the request has no effect, and Open warns about that.
 func TestFolder_StaysInSegments_Warns(t *testing.T) {
 	for _, database := range []bool{false, true} {
 		path := t.TempDir()
 		warningsOf(t, disk.Folder{Path: path, Database: database})
-		if said := warningsOf(t, disk.Folder{Path: path, Database: true}); strings.Contains(said, "stays in segments") == database {
-			t.Errorf("made with a database: %v; it said %q", database, said)
+		if logged := warningsOf(t, disk.Folder{Path: path, Database: true}); strings.Contains(logged, "stays in segments") == database {
+			t.Errorf("created with Database=%v: Open logged %q, want a warning only for a directory with segments", database, logged)
 		}
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// While somebody reads the clock often enough, it runs as monotonic time does,
-// to the nanosecond.
+// If the clock is read at least once per clockMaxStep, it matches monotonic time to the nanosecond.
 func TestLeaseClock_Exact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
@@ -17,16 +16,16 @@ func TestLeaseClock_Exact(t *testing.T) {
 		for _, step := range []time.Duration{0, 1, time.Millisecond, clockTick, clockMaxStep - 1, clockMaxStep, 3, 0} {
 			time.Sleep(step)
 			if got, want := clock.Now(), time.Since(start); got != want {
-				t.Fatalf("after a step of %v the clock says %v, want %v", step, got, want)
+				t.Fatalf("after a step of %v, Now = %v, want %v", step, got, want)
 			}
 		}
 		if dropped != 0 {
-			t.Errorf("%v were dropped", dropped)
+			t.Errorf("the clock dropped %v, want 0", dropped)
 		}
 	})
 }
 
-// With its ticker the clock is exact for ever, however seldom anybody asks.
+// While its ticker runs, the clock stays exact, however rarely other goroutines read it.
 func TestLeaseClock_Run_Exact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -37,7 +36,7 @@ func TestLeaseClock_Run_Exact(t *testing.T) {
 		for range 5 {
 			time.Sleep(17*time.Minute + 13*time.Microsecond)
 			if got, want := clock.Now(), time.Since(start); got != want {
-				t.Fatalf("the clock says %v, want %v", got, want)
+				t.Fatalf("Now = %v, want %v", got, want)
 			}
 		}
 		cancel()
@@ -45,7 +44,8 @@ func TestLeaseClock_Run_Exact(t *testing.T) {
 	})
 }
 
-// A pause counts clockMaxStep at most, and the clock goes on from there.
+// A pause of the process advances the clock by at most clockMaxStep. Afterwards the clock runs
+// normally.
 func TestLeaseClock_Pause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dropped time.Duration
@@ -56,15 +56,15 @@ func TestLeaseClock_Pause(t *testing.T) {
 			before, droppedBefore := clock.Now(), dropped
 			time.Sleep(pause)
 			if got := clock.Now() - before; got != clockMaxStep {
-				t.Errorf("a pause of %v counts %v, want %v", pause, got, clockMaxStep)
+				t.Errorf("a pause of %v advanced the clock by %v, want %v", pause, got, clockMaxStep)
 			}
 			if got := dropped - droppedBefore; got != pause-clockMaxStep {
-				t.Errorf("of a pause of %v, %v were dropped", pause, got)
+				t.Errorf("in a pause of %v the clock dropped %v, want %v", pause, got, pause-clockMaxStep)
 			}
 			after := clock.Now()
 			time.Sleep(30 * time.Millisecond)
 			if got := clock.Now() - after; got != 30*time.Millisecond {
-				t.Errorf("30ms after a pause count %v", got)
+				t.Errorf("30ms after a pause, the clock had advanced by %v, want 30ms", got)
 			}
 		}
 	})

@@ -11,23 +11,23 @@ import (
 	"leasehold/lease"
 )
 
-// harness holds a keeper, and plays Raft and the state machine for it: proposals
-// are applied to a real table, one after the other, after a delay.
+// harness runs a Keeper and stands in for Raft and the state machine. It applies each proposal to a
+// real lease table after a configurable delay.
 type harness struct {
-	t      testing.TB
-	keeper *Keeper
-	stop   func()
-	fates  sync.WaitGroup // of proposals
+	t         testing.TB
+	keeper    *Keeper
+	stop      func()
+	proposing sync.WaitGroup // counts the goroutines that complete proposals
 
-	mu        sync.Mutex // guards what follows
-	table     lease.Table
-	next      lease.Entry
-	delay     time.Duration // from proposal to outcome
-	failing   bool          // proposals come to nothing
-	proposed  []proposedExpire
-	others    []proposedOther
-	pending   int // proposals without an outcome
-	maxInside int
+	mu         sync.Mutex // guards what follows
+	table      lease.Table
+	next       lease.Entry
+	delay      time.Duration // from proposal to outcome
+	failing    bool          // if set, proposals fail and are not applied
+	proposed   []proposedExpire
+	others     []proposedOther
+	pending    int // proposals without an outcome
+	maxPending int
 }
 
 type proposedExpire struct {
@@ -42,13 +42,13 @@ type proposedOther struct {
 
 const harnessTerm = 3
 
-// newHarness makes a keeper that runs until the test ends. Call it in a bubble.
+// newHarness starts a keeper that runs until the test ends. Call it inside a synctest bubble.
 func newHarness(t testing.TB) *harness {
 	b := &harness{t: t, next: lease.Entry{Index: 100, Term: harnessTerm}}
 	ctx, cancel := context.WithCancel(context.Background())
 	b.keeper = New(nil, b.propose, nil)
 	var running sync.WaitGroup
-	b.stop = func() { cancel(); running.Wait(); b.fates.Wait() }
+	b.stop = func() { cancel(); running.Wait(); b.proposing.Wait() }
 	t.Cleanup(b.stop)
 	b.keeper.Begin(harnessTerm, b.table.Snapshot())
 	running.Go(func() { b.keeper.RunClock(ctx) })
@@ -65,9 +65,9 @@ func (b *harness) propose(c lease.Command, done func(bool)) {
 		b.others = append(b.others, proposedOther{c, time.Now()})
 	}
 	b.pending++
-	b.maxInside = max(b.maxInside, b.pending)
+	b.maxPending = max(b.maxPending, b.pending)
 	delay, failing := b.delay, b.failing
-	b.fates.Go(func() {
+	b.proposing.Go(func() {
 		time.Sleep(delay)
 		if !failing {
 			b.apply(c)
@@ -79,7 +79,7 @@ func (b *harness) propose(c lease.Command, done func(bool)) {
 	})
 }
 
-// apply applies a command now, and lets the keeper see it.
+// apply applies a command immediately and passes the result to the keeper.
 func (b *harness) apply(c lease.Command) lease.Result {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -116,8 +116,8 @@ func (b *harness) proposals(name string) []time.Time {
 	return times
 }
 
-// once fails the test unless one Expire for the name was proposed, at that time.
-func (b *harness) once(name string, want time.Time) {
+// wantExpireAt fails the test unless exactly one Expire for the name was proposed, at the given time.
+func (b *harness) wantExpireAt(name string, want time.Time) {
 	b.t.Helper()
 	got := b.proposals(name)
 	if len(got) != 1 || !got[0].Equal(want) {
@@ -125,7 +125,7 @@ func (b *harness) once(name string, want time.Time) {
 	}
 }
 
-// get returns the lease of that name, nil if it is free.
+// get returns the named lease, or nil if it is free.
 func (b *harness) get(name string) *lease.Lease {
 	b.mu.Lock()
 	defer b.mu.Unlock()

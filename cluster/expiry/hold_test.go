@@ -29,6 +29,6 @@ func TestKeeper_HoldExpiries_GivesHoldersTimeToRenew(t *testing.T) {
 			t.Error("the grant that was not renewed outlasts the hold")
 		}
 		time.Sleep(5 * time.Second)
-		b.once("renewed", renewed.Add(time.Second))
+		b.wantExpireAt("renewed", renewed.Add(time.Second))
 	})
 }

@@ -12,8 +12,8 @@ import (
 	"leasehold/lease"
 )
 
-// A lease that is not renewed is expired when its TTL is over: no nanosecond
-// earlier or later in a process that runs, and exactly once.
+// If a lease is not renewed and the process does not pause, the keeper proposes exactly one Expire, at
+// the nanosecond when the TTL ends.
 func TestKeeper_Deadline_Exact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
@@ -24,7 +24,7 @@ func TestKeeper_Deadline_Exact(t *testing.T) {
 		}
 		time.Sleep(2 * time.Hour)
 		for name, ttl := range ttls {
-			b.once(name, start.Add(ttl))
+			b.wantExpireAt(name, start.Add(ttl))
 			if b.held(name) {
 				t.Errorf("%s is still held", name)
 			}
@@ -32,7 +32,7 @@ func TestKeeper_Deadline_Exact(t *testing.T) {
 	})
 }
 
-// A renewal moves the deadline to a whole TTL from when it was applied.
+// A renewal moves the deadline to one full TTL after the time at which the renewal was applied.
 func TestKeeper_Renew_MovesDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
@@ -45,11 +45,11 @@ func TestKeeper_Renew_MovesDeadline(t *testing.T) {
 		}
 		renewed := time.Now()
 		time.Sleep(10 * time.Second)
-		b.once("a", renewed.Add(time.Second))
+		b.wantExpireAt("a", renewed.Add(time.Second))
 	})
 }
 
-// A renewal with another TTL counts from then on, be it shorter or longer.
+// A renewal may change the TTL. The new TTL counts from the renewal, whether it is shorter or longer.
 func TestKeeper_Renew_OtherTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
@@ -64,14 +64,14 @@ func TestKeeper_Renew_OtherTTL(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Minute)
-		b.once("shorter", renewed.Add(200*time.Millisecond))
-		b.once("longer", renewed.Add(time.Minute))
-		b.once("between", renewed.Add(10*time.Second-900*time.Millisecond))
+		b.wantExpireAt("shorter", renewed.Add(200*time.Millisecond))
+		b.wantExpireAt("longer", renewed.Add(time.Minute))
+		b.wantExpireAt("between", renewed.Add(10*time.Second-900*time.Millisecond))
 	})
 }
 
-// While a renewal is on its way its lease does not expire; when it has failed,
-// the expiry follows at once.
+// A lease does not expire while any of its renewals is in flight. When the last of them has failed,
+// the keeper proposes the Expire immediately.
 func TestKeeper_RenewalInFlight_HoldsExpiryBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
@@ -81,54 +81,53 @@ func TestKeeper_RenewalInFlight_HoldsExpiryBack(t *testing.T) {
 		one, two := b.keeper.Renewing(lease.Renewal{Name: "a", Token: g.Token}), b.keeper.Renewing(lease.Renewal{Name: "a", Token: g.Token})
 		time.Sleep(900 * time.Millisecond)
 		one()
-		time.Sleep(200 * time.Millisecond) // two is still on its way
+		time.Sleep(200 * time.Millisecond) // the second renewal is still in flight
 		b.keeper.ProposeIfDue("a")
 		if got := b.proposals("a"); len(got) != 0 {
-			t.Fatalf("expired at %v although a renewal was on its way", got)
+			t.Fatalf("an Expire was proposed at %v although a renewal was in flight", got)
 		}
 		two()
-		b.once("a", start.Add(2*time.Second))
+		b.wantExpireAt("a", start.Add(2*time.Second))
 	})
 }
 
-// A renewal that was on its way when the deadline passed and then succeeds keeps
-// the lease for a whole TTL more.
+// If a renewal is in flight at the deadline and then succeeds, the lease lasts another full TTL.
 func TestKeeper_RenewalInFlight_Succeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
 		g := b.acquire("a", time.Second)
 		time.Sleep(999 * time.Millisecond)
-		known := b.keeper.Renewing(lease.Renewal{Name: "a", Token: g.Token})
+		finish := b.keeper.Renewing(lease.Renewal{Name: "a", Token: g.Token})
 		time.Sleep(700 * time.Millisecond)
 		if err := b.renew("a", g, 0); err != nil {
 			t.Fatal(err)
 		}
 		renewed := time.Now()
-		known()
+		finish()
 		time.Sleep(10 * time.Second)
-		b.once("a", renewed.Add(time.Second))
+		b.wantExpireAt("a", renewed.Add(time.Second))
 	})
 }
 
-// A renewal of a grant that is over neither holds back the grant that came
-// after it, nor disturbs the keeper when its outcome is known.
+// A renewal of a grant that has ended does not delay the expiry of the next grant. Its completion is
+// harmless too.
 func TestKeeper_RenewalInFlight_OfAnotherGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
 		old := b.acquire("a", time.Second)
-		known := b.keeper.Renewing(lease.Renewal{Name: "a", Token: old.Token})
+		finish := b.keeper.Renewing(lease.Renewal{Name: "a", Token: old.Token})
 		b.apply(lease.Release{Name: "a", Holder: "h", Token: old.Token})
 		b.acquire("a", time.Second)
 		start := time.Now()
-		b.keeper.Renewing(lease.Renewal{Name: "a", Token: old.Token}) // arrives now: a renewal with a dead token
+		b.keeper.Renewing(lease.Renewal{Name: "a", Token: old.Token}) // a late renewal with the stale token
 		b.keeper.Renewing(lease.Renewal{Name: "never held", Token: 1})()
 		time.Sleep(1500 * time.Millisecond)
-		b.once("a", start.Add(time.Second))
-		known()
+		b.wantExpireAt("a", start.Add(time.Second))
+		finish()
 	})
 }
 
-// An expiry that did not get into the log is proposed again until it does.
+// If an Expire does not reach the log, the keeper proposes it again until it does.
 func TestKeeper_FailedProposal_IsRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
@@ -136,13 +135,13 @@ func TestKeeper_FailedProposal_IsRepeated(t *testing.T) {
 		b.acquire("a", time.Second)
 		start := time.Now()
 		time.Sleep(2 * time.Second)
-		tries := b.proposals("a")
-		if want := int(time.Second / (ProposalRetry + b.delay)); len(tries) < want || len(tries) > want+1 {
-			t.Errorf("%d tries in a second, want about %d", len(tries), want)
+		attempts := b.proposals("a")
+		if want := int(time.Second / (ProposalRetry + b.delay)); len(attempts) < want || len(attempts) > want+1 {
+			t.Errorf("%d attempts in one second, want about %d", len(attempts), want)
 		}
-		for i, at := range tries {
+		for i, at := range attempts {
 			if want := start.Add(time.Second + time.Duration(i)*(ProposalRetry+b.delay)); !at.Equal(want) {
-				t.Errorf("try %d at %v, want %v", i+1, at, want)
+				t.Errorf("attempt %d was at %v, want %v", i+1, at, want)
 			}
 		}
 		b.mu.Lock()
@@ -155,18 +154,18 @@ func TestKeeper_FailedProposal_IsRepeated(t *testing.T) {
 		after := len(b.proposals("a"))
 		time.Sleep(time.Second)
 		if again := len(b.proposals("a")); again != after {
-			t.Errorf("%d more proposals after one was applied", again-after)
+			t.Errorf("%d more Expire entries were proposed after one was applied, want none", again-after)
 		}
 	})
 }
 
-// A renewal that is applied while expiries fail ends their repetition.
-func TestKeeper_FailedProposal_UntilMoot(t *testing.T) {
+// The keeper stops retrying a failed Expire once a renewal has been applied.
+func TestKeeper_FailedProposal_IsNotRepeatedAfterARenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
 		b.failing, b.delay = true, 20*time.Millisecond
 		g := b.acquire("a", time.Second)
-		time.Sleep(time.Second + 10*time.Millisecond) // one is on its way
+		time.Sleep(time.Second + 10*time.Millisecond) // an Expire is now in flight
 		if err := b.renew("a", g, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -177,50 +176,50 @@ func TestKeeper_FailedProposal_UntilMoot(t *testing.T) {
 		b.mu.Unlock()
 		time.Sleep(time.Second - time.Nanosecond)
 		if got := len(b.proposals("a")); got != tried {
-			t.Errorf("%d proposals before the new deadline", got-tried)
+			t.Errorf("%d Expire entries were proposed before the new deadline, want none", got-tried)
 		}
 		time.Sleep(time.Nanosecond)
 		if got := b.proposals("a"); len(got) != tried+1 || !got[tried].Equal(renewed.Add(time.Second)) {
-			t.Errorf("proposed at %v, want the last at %v", got[tried:], renewed.Add(time.Second))
+			t.Errorf("after the renewal, Expire was proposed at %v, want once, at %v", got[tried:], renewed.Add(time.Second))
 		}
 	})
 }
 
-// An Expire that the log overtook by a renewal is moot, and does not make the
-// keeper forget the renewal's deadline.
-func TestKeeper_MootExpiry_KeepsNewerDeadline(t *testing.T) {
+// If a renewal reaches the log before an Expire that is already in flight, the Expire has no effect.
+// The keeper must still remember the deadline that the renewal set.
+func TestKeeper_OvertakenExpiry_KeepsNewerDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
 		b.delay = 300 * time.Millisecond
 		g := b.acquire("a", time.Second)
-		time.Sleep(1100 * time.Millisecond) // its Expire is on its way
+		time.Sleep(1100 * time.Millisecond) // an Expire is now in flight
 		if err := b.renew("a", g, 0); err != nil {
 			t.Fatal(err)
 		}
 		renewed := time.Now()
 		time.Sleep(900 * time.Millisecond)
 		if !b.held("a") {
-			t.Fatal("the Expire took effect behind the renewal")
+			t.Fatal("the Expire ended the grant although a renewal was applied first")
 		}
 		if b.keeper.Remaining(b.get("a")) != 100*time.Millisecond {
-			t.Error("the keeper has lost the deadline")
+			t.Errorf("Remaining = %v, want 100ms until the deadline of the renewal", b.keeper.Remaining(b.get("a")))
 		}
 		time.Sleep(10 * time.Second)
 		if got := b.proposals("a"); len(got) != 2 || !got[1].Equal(renewed.Add(time.Second)) {
-			t.Errorf("proposed at %v, want the second at %v", got, renewed.Add(time.Second))
+			t.Errorf("Expire was proposed at %v, want twice, the second time at %v", got, renewed.Add(time.Second))
 		}
 		if b.held("a") {
-			t.Error("the lease never ends")
+			t.Error("the lease is still held long after the deadline of the renewal")
 		}
 	})
 }
 
-// Whoever comes after the deadline has the Expire proposed, once, before going
-// on; before the deadline nothing is proposed.
+// After the deadline, ProposeIfDue proposes the Expire before it returns, and further calls do not
+// propose it again. Before the deadline, it proposes nothing.
 func TestKeeper_ProposeIfDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
-		b.stop() // the keeper itself does nothing from here on
+		b.stop() // from here on, only ProposeIfDue can propose
 		b.delay = 10 * time.Millisecond
 		b.acquire("a", 50*time.Millisecond)
 		b.keeper.ProposeIfDue("a")
@@ -234,7 +233,7 @@ func TestKeeper_ProposeIfDue(t *testing.T) {
 		for range 5 {
 			b.keeper.ProposeIfDue("a")
 			if len(b.proposed) != 1 {
-				t.Fatalf("%d proposals when it returned, want 1", len(b.proposed))
+				t.Fatalf("%d proposals when ProposeIfDue returned, want 1", len(b.proposed))
 			}
 		}
 		time.Sleep(20 * time.Millisecond)
@@ -244,9 +243,9 @@ func TestKeeper_ProposeIfDue(t *testing.T) {
 	})
 }
 
-// When the keeper is itself just about to propose the Expire, an acquire waits
-// until that has been done, or it would get into the log first and be refused.
-func TestKeeper_ProposeIfDue_WaitsForTheProposalUnderWay(t *testing.T) {
+// If the keeper is in the middle of proposing the Expire, ProposeIfDue waits for it. Otherwise the
+// caller's acquire would reach the log before the Expire and be refused.
+func TestKeeper_ProposeIfDue_WaitsForTheProposalInProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var order []string
 		var k *Keeper
@@ -261,18 +260,18 @@ func TestKeeper_ProposeIfDue_WaitsForTheProposalUnderWay(t *testing.T) {
 		k.Observe(lease.Result{Name: "a", Lease: &lease.Lease{Name: "a", Grant: &lease.Grant{Token: 5, Renewal: 5, TTL: 50 * time.Millisecond}}})
 		time.Sleep(50 * time.Millisecond)
 		go k.proposeDue(t.Context())
-		synctest.Wait() // it is in propose now
+		synctest.Wait() // the keeper is now blocked in its propose function
 		k.ProposeIfDue("a")
 		note("acquire")
 		if !slices.Equal(order, []string{"expire", "acquire"}) {
-			t.Errorf("the order is %v", order)
+			t.Errorf("the order is %v, want expire before acquire", order)
 		}
 		synctest.Wait()
 	})
 }
 
-// However many leases run out together, maxInFlight are on their way at
-// most, and all of them end.
+// When many leases reach their deadline together, at most maxInFlight Expire entries are in flight at
+// a time, and every lease expires.
 func TestKeeper_Storm_BoundedInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
@@ -284,8 +283,8 @@ func TestKeeper_Storm_BoundedInFlight(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if b.maxInside != maxInFlight {
-			t.Errorf("%d expiries were on their way at once, want %d", b.maxInside, maxInFlight)
+		if b.maxPending != maxInFlight {
+			t.Errorf("up to %d expiries were in flight concurrently, want %d", b.maxPending, maxInFlight)
 		}
 		if b.table.Len() != 0 || len(b.proposed) != leases {
 			t.Errorf("%d leases are left after %d proposals, want 0 and %d", b.table.Len(), len(b.proposed), leases)
@@ -293,9 +292,9 @@ func TestKeeper_Storm_BoundedInFlight(t *testing.T) {
 	})
 }
 
-// So it is with lock delays that end together, and with waiters whose clients do
-// not come back to a new leader: each is dealt with by one entry, in bounds.
-func TestKeeper_Storm_OtherKinds(t *testing.T) {
+// The same bound applies when many lock delays end together, and when many waiters do not reconnect to
+// a new leader. Each lock delay gets one Reopen entry, and each waiter one Abandon entry.
+func TestKeeper_Storm_BoundsReopenAndAbandon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
 		const each = 3000
@@ -310,7 +309,7 @@ func TestKeeper_Storm_OtherKinds(t *testing.T) {
 
 		ctx, cancel := context.WithCancel(t.Context())
 		b.keeper = New(nil, b.propose, nil)
-		b.delay, b.maxInside, b.others = 5*time.Millisecond, 0, nil
+		b.delay, b.maxPending, b.others = 5*time.Millisecond, 0, nil
 		begun := time.Now()
 		b.keeper.Begin(harnessTerm, b.table.Snapshot())
 		b.keeper.Arm(ctx)
@@ -320,13 +319,13 @@ func TestKeeper_Storm_OtherKinds(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		cancel()
 		running.Wait()
-		b.fates.Wait()
+		b.proposing.Wait()
 
-		if b.maxInside != maxInFlight {
-			t.Errorf("%d were on their way at once, want %d", b.maxInside, maxInFlight)
+		if b.maxPending != maxInFlight {
+			t.Errorf("up to %d proposals were in flight concurrently, want %d", b.maxPending, maxInFlight)
 		}
 		if b.table.Len() != each || b.table.Waiters() != 0 || len(b.proposed) != 0 {
-			t.Errorf("%d leases and %d waiters are left, %d expiries were proposed", b.table.Len(), b.table.Waiters(), len(b.proposed))
+			t.Errorf("%d leases and %d waiters are left and %d expiries were proposed, want %d, 0 and 0", b.table.Len(), b.table.Waiters(), len(b.proposed), each)
 		}
 		kinds := map[string]int{}
 		for _, p := range b.others {
@@ -340,21 +339,21 @@ func TestKeeper_Storm_OtherKinds(t *testing.T) {
 			kinds[kind]++
 		}
 		if kinds["lease.Reopen"] != each || kinds["lease.Abandon"] != each || len(kinds) != 2 {
-			t.Errorf("proposed were %v, want %d of each", kinds, each)
+			t.Errorf("the proposals were %v, want %d each of Reopen and Abandon", kinds, each)
 		}
 	})
 }
 
-// A keeper ends with its leadership also when a storm of expiries fails again
-// and again, because Raft takes no more proposals.
+// Run returns when the leadership ends, even if it is busy retrying many expiries that fail because
+// Raft no longer accepts proposals.
 func TestKeeper_Run_EndsInAStormOfFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := New(nil, func(_ lease.Command, done func(bool)) {
-			time.Sleep(time.Millisecond) // the CPU time of a try, so to speak
+			time.Sleep(time.Millisecond) // simulates the CPU time of an attempt
 			done(false)
 		}, nil)
 		k.Begin(1, new(lease.Table).Snapshot())
-		for i := range uint64(100) { // 100 tries take longer than ProposalRetry
+		for i := range uint64(100) { // 100 attempts take longer than ProposalRetry
 			name := fmt.Sprint(i)
 			k.Observe(lease.Result{Name: name, Lease: &lease.Lease{Name: name, Grant: &lease.Grant{Token: i + 1, Renewal: i + 1, TTL: time.Millisecond}}})
 		}
@@ -371,19 +370,19 @@ func TestKeeper_Run_EndsInAStormOfFailures(t *testing.T) {
 	})
 }
 
-// A pause of the whole process costs the leases clockMaxStep at most: their
-// holders, whose renewals wait in the socket, come first.
+// A pause of the whole process uses up at most clockMaxStep of a TTL. Renewals that waited in the
+// sockets during the pause can therefore be applied before their leases expire.
 func TestKeeper_Pause_DoesNotExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
-		b.stop() // nothing of the process runs
+		b.stop() // simulates the pause: no goroutine reads the clock
 		b.acquire("a", time.Second)
 		time.Sleep(time.Hour)
 		if sleep := b.keeper.proposeDue(t.Context()); len(b.proposed) != 0 || sleep > maxSleep {
-			t.Errorf("after the pause %d expiries were proposed; it sleeps %v", len(b.proposed), sleep)
+			t.Errorf("after the pause, proposeDue proposed %d expiries and returned a sleep of %v, want none and at most %v", len(b.proposed), sleep, maxSleep)
 		}
 		if got, want := b.keeper.Remaining(b.get("a")), time.Second-clockMaxStep; got != want {
-			t.Errorf("%v remain, want %v", got, want)
+			t.Errorf("Remaining = %v, want %v", got, want)
 		}
 	})
 }

@@ -11,9 +11,9 @@ import (
 	"leasehold/lease"
 )
 
-// Against a model that knows only when each grant was last renewed: no Expire is
-// proposed early, none late, none twice, and every silent lease ends, whatever
-// the mix of acquires, renewals in flight, releases and failing proposals.
+// This test runs a random mix of acquires, renewals in flight, releases and failing proposals against
+// a model that records only the deadline of each renewal. No Expire may be proposed early, late, or
+// while the same Expire is in flight, and every lease that is not renewed must end.
 func TestKeeper_Model(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) modelStep {
@@ -26,7 +26,7 @@ func TestKeeper_Model(t *testing.T) {
 		}), 1, 60).Draw(rt, "steps")
 		finding := ""
 		synctest.Test(t, func(t *testing.T) { finding = runModel(t, steps) })
-		if finding != "" { // outside of the bubble, where rapid can shrink it
+		if finding != "" { // fail outside the bubble, so that rapid can shrink the input
 			rt.Fatal(finding)
 		}
 	})
@@ -38,21 +38,21 @@ type modelStep struct {
 	ttl, wait time.Duration
 }
 
-// runModel plays the steps and returns what is wrong, empty if nothing is.
+// runModel executes the steps. It describes the first violation, or returns "" if there is none.
 func runModel(t *testing.T, steps []modelStep) string {
 	b := newHarness(t)
 	b.delay = 3 * time.Millisecond
-	due := make(map[uint64]time.Time)      // by renewal
-	inFlight := make(map[string][]func())  // renewals
-	released := make(map[uint64]time.Time) // by token: since when no renewal is on its way
+	due := make(map[uint64]time.Time)      // deadlines, by the log index of the renewal
+	inFlight := make(map[string][]func())  // functions that finish the renewals in flight, by lease name
+	released := make(map[uint64]time.Time) // when the last renewal in flight finished, by token
 	note := func(r lease.Result) {
 		if r.Err == nil && r.Lease != nil {
 			due[r.Lease.Grant.Renewal] = time.Now().Add(r.Lease.Grant.TTL)
 		}
 	}
 	finishRenewals := func(name string) {
-		for _, known := range inFlight[name] {
-			known()
+		for _, finish := range inFlight[name] {
+			finish()
 		}
 		if held := b.get(name); held != nil && len(inFlight[name]) > 0 {
 			released[held.Grant.Token] = time.Now()
@@ -105,7 +105,7 @@ func runModel(t *testing.T, steps []modelStep) string {
 	for _, p := range b.proposed {
 		deadline, known := due[p.Renewal]
 		if !known {
-			return fmt.Sprintf("%+v speaks of a renewal that never was", p)
+			return fmt.Sprintf("%+v refers to an unknown renewal", p)
 		}
 		if p.at.Before(deadline) {
 			return fmt.Sprintf("%+v was proposed %v early", p, deadline.Sub(p.at))
@@ -117,7 +117,7 @@ func runModel(t *testing.T, steps []modelStep) string {
 			if free := released[p.Token]; free.After(deadline) {
 				deadline = free
 			}
-			// A moment of trying again may still be due from an older failure.
+			// After an earlier failure, the keeper may still be waiting for ProposalRetry.
 			if late := p.at.Sub(deadline); late > ProposalRetry {
 				return fmt.Sprintf("%+v was first proposed %v late", p, late)
 			}

@@ -30,7 +30,7 @@ func TestKeeper_Remaining_AfterLaterEntries(t *testing.T) {
 				time.Sleep(time.Second)
 				b.apply(tc.later)
 				if got := b.keeper.Remaining(r.Lease); got != tc.want {
-					t.Errorf("got %v, want %v", got, tc.want)
+					t.Errorf("Remaining = %v, want %v", got, tc.want)
 				}
 			})
 		})
@@ -43,7 +43,7 @@ func TestKeeper_Remaining_BeforeObserve(t *testing.T) {
 		b := newHarness(t)
 		r := b.table.Apply(lease.Entry{Index: 101, Term: harnessTerm}, lease.Acquire{Name: "l", Holder: "h", RequestID: "r", TTL: time.Minute})
 		if got := b.keeper.Remaining(r.Lease); got != time.Minute {
-			t.Errorf("got %v, want the full TTL", got)
+			t.Errorf("Remaining = %v, want the full TTL", got)
 		}
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"leasehold/lease"
 )
 
-// As many leases as there may be at the start of a term: whoever asks for one has that
-// one's deadline kept, whether the keeper has come to it or not.
+// A new leader may inherit very many leases, so it serves requests before Arm has set all their
+// deadlines. An operation on a lease must see the correct deadline even if Arm has not reached it.
 func TestKeeper_Begin_ServesBeforeAllIsArmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var table lease.Table
@@ -39,9 +39,9 @@ func TestKeeper_Begin_ServesBeforeAllIsArmed(t *testing.T) {
 			k.clock.Now()
 		}
 		if got := k.Remaining(held.Lease); got != 0 {
-			t.Errorf("%v remain a whole TTL after the beginning", got)
+			t.Errorf("Remaining = %v one full TTL after Begin, want 0", got)
 		}
-		known := k.Renewing(lease.Renewal{Name: "renewed", Token: 2})
+		finish := k.Renewing(lease.Renewal{Name: "renewed", Token: 2})
 		for _, name := range []string{"held", "renewed", "released", "never held"} {
 			k.ProposeIfDue(name)
 		}
@@ -49,19 +49,19 @@ func TestKeeper_Begin_ServesBeforeAllIsArmed(t *testing.T) {
 		k.proposeDue(t.Context())
 		synctest.Wait()
 		if len(proposed) != 1 || proposed[0] != "held" {
-			t.Errorf("the expiry of %v was proposed, want that of the lease that nobody renews", proposed)
+			t.Errorf("Expire was proposed for %v, want it only for the lease \"held\"", proposed)
 		}
-		known()
+		finish()
 		k.proposeDue(t.Context())
 		synctest.Wait()
 		if len(proposed) != 2 || proposed[1] != "renewed" {
-			t.Errorf("after the renewal has failed the expiry of %v was proposed", proposed)
+			t.Errorf("after the renewal failed, Expire had been proposed for %v, want \"held\" and \"renewed\"", proposed)
 		}
 	})
 }
 
-// At the start of a term every lease has its whole TTL again, in whichever order
-// the state and the entries after it reach the keeper.
+// At the start of a term, every lease gets its full TTL again. This holds in whichever order the
+// inherited state and the entries of the new term reach the keeper.
 func TestKeeper_Begin_FullTTL_WhileEntriesAreApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
@@ -70,7 +70,7 @@ func TestKeeper_Begin_FullTTL_WhileEntriesAreApplied(t *testing.T) {
 		for i := range leases {
 			grants[i] = b.acquire(fmt.Sprint("l/", i), time.Minute)
 		}
-		time.Sleep(59 * time.Second) // in the old term nearly all is over
+		time.Sleep(59 * time.Second) // the TTLs almost run out in the old term
 		b.stop()
 
 		ctx, cancel := context.WithCancel(t.Context())
@@ -84,7 +84,7 @@ func TestKeeper_Begin_FullTTL_WhileEntriesAreApplied(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(1, 2))
 		released := map[int]bool{}
 		running.Go(func() {
-			for range 1000 { // as Raft's FSM goroutine does meanwhile
+			for range 1000 { // stands for Raft's FSM goroutine, which runs concurrently with Arm
 				i := rnd.IntN(leases)
 				if released[i] {
 					continue
@@ -111,7 +111,7 @@ func TestKeeper_Begin_FullTTL_WhileEntriesAreApplied(t *testing.T) {
 				ttl = 30 * time.Second
 			}
 			if got := p.at.Sub(begun); got != ttl {
-				t.Errorf("%s (released: %v) is expired %v after the term began, want %v", p.Name, released[i], got, ttl)
+				t.Errorf("%s (released: %v) expired %v after the term began, want %v", p.Name, released[i], got, ttl)
 			}
 		}
 		if left := b.table.Len(); left != 0 {
@@ -120,17 +120,17 @@ func TestKeeper_Begin_FullTTL_WhileEntriesAreApplied(t *testing.T) {
 	})
 }
 
-// What was applied on the way to a term, before its first entry, has its full TTL
-// from the beginning of the term as well.
+// A new leader first applies the remaining entries of earlier terms. Leases that these entries grant
+// also get their full TTL, counted from Begin.
 func TestKeeper_Begin_RestartsWhatWasAppliedBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := New(nil, nil, nil)
 		var table lease.Table
 		k.Observe(table.Apply(lease.Entry{Index: 7, Term: 1}, lease.Acquire{Name: "a", Holder: "h", RequestID: "r", TTL: time.Second}))
-		time.Sleep(70 * time.Millisecond) // the entries after it
+		time.Sleep(70 * time.Millisecond) // time to apply the remaining entries
 		k.Begin(2, table.Snapshot())
 		if got := k.Remaining(table.Get("a")); got != time.Second {
-			t.Errorf("%v remain at the beginning of the term, want the full TTL", got)
+			t.Errorf("Remaining = %v at the beginning of the term, want the full TTL", got)
 		}
 	})
 }

@@ -11,19 +11,19 @@ import (
 
 // queueAndDisconnect queues a request behind a grant and closes its connection. The Abandon is in
 // flight for 100 ms.
-func (b *harness) queueAndDisconnect() (ahead *lease.Grant, ask lease.Acquire) {
+func (b *harness) queueAndDisconnect() (ahead *lease.Grant, request lease.Acquire) {
 	ahead = b.acquire("l", time.Hour)
-	ask = lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
-	conn, err := b.keeper.Connect(b.t.Context(), ask)
+	request = lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
+	conn, err := b.keeper.Connect(b.t.Context(), request)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	b.apply(ask)
+	b.apply(request)
 	conn.AcquireDone()
 	b.delay = 100 * time.Millisecond
 	conn.Close(HungUp)
 	synctest.Wait()
-	return ahead, ask
+	return ahead, request
 }
 
 func TestKeeper_Wait_LateAbandonLeavesTheGrant(t *testing.T) {
@@ -39,21 +39,22 @@ func TestKeeper_Wait_LateAbandonLeavesTheGrant(t *testing.T) {
 	})
 }
 
-// A client that returns while its Abandon is in flight must not lose its new position to it.
-func TestKeeper_Wait_BackWhileAnAbandonIsLate(t *testing.T) {
+// If a client reconnects while its Abandon is in flight, the late Abandon must not remove its new
+// position in the queue.
+func TestKeeper_Wait_ReconnectWaitsForAnAbandonInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
-		_, ask := b.queueAndDisconnect()
+		_, request := b.queueAndDisconnect()
 		soon, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		if _, err := b.keeper.Connect(soon, ask); err == nil {
+		if _, err := b.keeper.Connect(soon, request); err == nil {
 			t.Fatal("the connection joined while an Abandon was in flight")
 		}
-		conn, err := b.keeper.Connect(t.Context(), ask)
+		conn, err := b.keeper.Connect(t.Context(), request)
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.apply(ask)
+		b.apply(request)
 		conn.AcquireDone()
 		time.Sleep(time.Second)
 		if waiters := b.get("l").Waiters; waiters != 1 {
@@ -71,15 +72,15 @@ func TestKeeper_Wait_NoAbandonBeforeAnAcquire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
 		b.acquire("l", time.Hour)
-		ask := lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
-		one, _ := b.keeper.Connect(t.Context(), ask)
-		two, _ := b.keeper.Connect(t.Context(), ask)
-		b.apply(ask)
+		request := lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
+		one, _ := b.keeper.Connect(t.Context(), request)
+		two, _ := b.keeper.Connect(t.Context(), request)
+		b.apply(request)
 		one.AcquireDone()
 		one.Close(HungUp)
 		two.Close(HungUp)
 		time.Sleep(time.Second)
-		b.apply(ask) // the entry of the second connection
+		b.apply(request) // the entry of the second connection
 		two.AcquireDone()
 		time.Sleep(time.Second)
 		if waiters := b.get("l").Waiters; waiters != 0 {

@@ -10,8 +10,9 @@ import (
 	"leasehold/cluster/disk/segments"
 )
 
-// filled is a disk with a sealed segment and a tail, and what is in its log.
-func filled(t *testing.T) (*disk, string) {
+// filledDisk returns a disk that has one sealed segment and a tail segment, and the contents of its
+// log.
+func filledDisk(t *testing.T) (*disk, string) {
 	t.Helper()
 	d := newDisk()
 	if err := d.open(); err != nil {
@@ -32,12 +33,12 @@ func filled(t *testing.T) (*disk, string) {
 	return d, content
 }
 
-// Whichever byte is wrong, the log does not open, or nothing of it is missing.
+// Whichever single byte is corrupted, the log either refuses to open or still contains every entry.
 func TestOpen_OneWrongByte_LosesNothing(t *testing.T) {
-	d, want := filled(t)
+	d, want := filledDisk(t)
 	files, err := d.files.ListDir("")
 	if err != nil || len(files) != 2 {
-		t.Fatal(files, err)
+		t.Fatalf("ListDir returned %v, %v, want 2 segments", files, err)
 	}
 	refused, step := 0, 1
 	if testing.Short() {
@@ -54,7 +55,7 @@ func TestOpen_OneWrongByte_LosesNothing(t *testing.T) {
 			if err != nil {
 				refused++
 			} else if got, err := read(log); err != nil || got != want {
-				t.Fatalf("byte %d of %s is wrong, and the log opens with\n%s, %v, instead of\n%s", at, name, got, err, want)
+				t.Fatalf("with byte %d of %s corrupted, the log opened and contains\n%s, %v, want\n%s", at, name, got, err, want)
 			} else if err := log.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -62,7 +63,7 @@ func TestOpen_OneWrongByte_LosesNothing(t *testing.T) {
 		}
 	}
 	if refused < small/step {
-		t.Errorf("%d refusals; this test shows little", refused)
+		t.Errorf("only %d corruptions were refused, want at least %d", refused, small/step)
 	}
 }
 
@@ -98,11 +99,11 @@ func TestOpen_Damage_Refuses(t *testing.T) {
 			d.files.Change(tail, func([]byte) []byte { return old })
 			return nil
 		},
-		"list lost":    func(d *disk, _, _ string) error { d.stable = raft.NewInmemStore(); return nil },
-		"list damaged": func(d *disk, _, _ string) error { return d.stable.Set([]byte("Segments"), []byte(`{"Segments":`)) },
+		"segment list lost":    func(d *disk, _, _ string) error { d.stable = raft.NewInmemStore(); return nil },
+		"segment list damaged": func(d *disk, _, _ string) error { return d.stable.Set([]byte("Segments"), []byte(`{"Segments":`)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			d, _ := filled(t)
+			d, _ := filledDisk(t)
 			files, err := d.files.ListDir("")
 			if err != nil {
 				t.Fatal(err)
@@ -112,23 +113,23 @@ func TestOpen_Damage_Refuses(t *testing.T) {
 			}
 			if err := d.open(); err == nil {
 				d.log.Close()
-				t.Error("it opens")
+				t.Error("Open accepted the damaged log, want an error")
 			}
 		})
 	}
 }
 
-// To read a log changes nothing, whatever a crash has left.
+// Read does not modify the files, even if a power cut has left an incomplete write in them.
 func TestRead_ChangesNothing(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 20 {
-		d, _ := filled(t)
+		d, _ := filledDisk(t)
 		if err := d.open(); err != nil {
 			t.Fatal(err)
 		}
 		d.files.StopFlushing()
 		if d.log.StoreLogs(entries(91, 110, 100)) == nil {
-			t.Fatal("a write without a flush succeeds")
+			t.Fatal("StoreLogs succeeded although the flush failed")
 		}
 		d.log.Close()
 		d.files = d.files.AfterPowerCut(r)
@@ -144,14 +145,14 @@ func TestRead_ChangesNothing(t *testing.T) {
 			t.Error(err)
 		}
 		if d.files.String() != before {
-			t.Fatal("the files have changed")
+			t.Fatal("Read modified the files")
 		}
 	}
 }
 
-// When there is no room for the next segment, the write that needs it says so, and with room
-// the log goes on where it ended.
-func TestStoreLogs_FullDisk_SaysSo(t *testing.T) {
+// If there is no space for the next segment, the write that needs the segment reports the full disk.
+// When space is available again, the log continues after its last entry.
+func TestStoreLogs_FullDisk_IsReportedAndRecoverable(t *testing.T) {
 	d := newDisk()
 	d.files.SetSpace(2*small + 100)
 	if err := d.open(); err != nil {
@@ -163,11 +164,11 @@ func TestStoreLogs_FullDisk_SaysSo(t *testing.T) {
 		err = d.log.StoreLogs(entries(next, next, 100))
 	}
 	if err == nil || !strings.Contains(err.Error(), "no space left") {
-		t.Fatalf("entry %d: %v, want that there is no space left", next-1, err)
+		t.Fatalf("storing entry %d returned %v, want \"no space left\"", next-1, err)
 	}
 	d.log.Close()
 	if err := d.open(); err == nil || !strings.Contains(err.Error(), "no space left") {
-		t.Fatalf("got %v, want that there is no space left", err)
+		t.Fatalf("Open on a full disk returned %v, want \"no space left\"", err)
 	}
 	d.files.SetSpace(-1)
 	if err := d.open(); err != nil {

@@ -15,10 +15,11 @@ import (
 	"leasehold/cluster/disk/segments"
 )
 
-const commit = "\x03\x00\x00\x00\x00\x00\x00\x00"
+// commitFrame is a frame of the type that ends a write in a segment file, with a zero checksum.
+const commitFrame = "\x03\x00\x00\x00\x00\x00\x00\x00"
 
-// crashedAfter writes one more entry with such data, and ends the process as a crash does. It
-// returns the tail, and where in it that write begins.
+// crashedAfter appends one entry with the given data and then simulates a crash. It returns the
+// contents of the tail segment and the offset at which the last write begins.
 func crashedAfter(t *testing.T, d *disk, data string) (tail []byte, begin int) {
 	t.Helper()
 	return crashedAfterEntry(t, d, raft.Log{Data: []byte(data)})
@@ -36,7 +37,7 @@ func crashedAfterEntry(t *testing.T, d *disk, entry raft.Log) (tail []byte, begi
 	return tail, begin
 }
 
-// readWith reads the log of a disk with another tail.
+// readWith replaces the contents of the tail segment and then reads the log.
 func readWith(d *disk, tail []byte) (string, error) {
 	d.files.Change(d.log.Tail(), func([]byte) []byte { return tail })
 	log, err := segments.Read(d.config())
@@ -47,14 +48,15 @@ func readWith(d *disk, tail []byte) (string, error) {
 	return read(log)
 }
 
-// Users choose the data. Wherever its write is cut off, it is not taken for frames.
+// Users choose the data of an entry, so the data may look like frames of the segment format. Wherever
+// the write is cut off, Read must not interpret the data as frames.
 func TestRead_CutOffInDataLikeFrames_Opens(t *testing.T) {
 	write := []byte("\x01\x00\x00\x00\x08\x00\x00\x00an entry")
 	sum := crc32.Checksum(write, crc32.MakeTable(crc32.Castagnoli))
-	write = binary.LittleEndian.AppendUint32(append(write, commit[:4]...), sum)
+	write = binary.LittleEndian.AppendUint32(append(write, commitFrame[:4]...), sum)
 	for shift := range 8 {
-		d, want := filled(t)
-		tail, begin := crashedAfter(t, d, strings.Repeat("y", shift)+strings.Repeat(commit+string(write), 2))
+		d, want := filledDisk(t)
+		tail, begin := crashedAfter(t, d, strings.Repeat("y", shift)+strings.Repeat(commitFrame+string(write), 2))
 		for cut := written(tail) - 1; cut > begin; cut-- {
 			tail[cut] = filler[0]
 			if got, err := readWith(d, tail); err != nil || got != want {
@@ -74,10 +76,10 @@ func TestRead_CutOffAfterTrailerLikeACommit_Opens(t *testing.T) {
 		"with seconds in the zone":        time.Unix(1_800_000_000, 3<<24).In(time.FixedZone("", 1)),
 	} {
 		for shift := range 8 {
-			d, want := filled(t)
-			tail, begin := crashedAfterEntry(t, d, raft.Log{Data: make([]byte, shift), Extensions: []byte(commit[:4]), AppendedAt: at})
-			for cut := written(tail) - len(commit); cut > begin; cut -= len(commit) {
-				copy(tail[cut:], strings.Repeat(filler, len(commit)))
+			d, want := filledDisk(t)
+			tail, begin := crashedAfterEntry(t, d, raft.Log{Data: make([]byte, shift), Extensions: []byte(commitFrame[:4]), AppendedAt: at})
+			for cut := written(tail) - len(commitFrame); cut > begin; cut -= len(commitFrame) {
+				copy(tail[cut:], strings.Repeat(filler, len(commitFrame)))
 				if got, err := readWith(d, tail); err != nil || got != want {
 					t.Errorf("%s, shifted by %d, cut after %d bytes: %v", name, shift, cut-begin, err)
 				}
@@ -86,15 +88,16 @@ func TestRead_CutOffAfterTrailerLikeACommit_Opens(t *testing.T) {
 	}
 }
 
-// A power cut may take the sector that says where the data is, and leave the data.
+// A power cut may lose the sector with the header of an entry but keep the sectors with its data. The
+// log must open even if that data looks like commit frames.
 func TestOpen_PowerCutInDataLikeCommits_Opens(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for i := range 64 {
-		d, _ := filled(t)
+		d, _ := filledDisk(t)
 		must(t, d.open())
 		d.files.StopFlushing()
-		if d.log.StoreLog(&raft.Log{Index: 91, Term: 1, Data: []byte(strings.Repeat("y", i) + strings.Repeat(commit, 200))}) == nil {
-			t.Fatal("a write without a flush succeeds")
+		if d.log.StoreLog(&raft.Log{Index: 91, Term: 1, Data: []byte(strings.Repeat("y", i) + strings.Repeat(commitFrame, 200))}) == nil {
+			t.Fatal("StoreLog succeeded although the flush failed")
 		}
 		d.log.Close()
 		d.files = d.files.AfterPowerCut(r)
@@ -103,28 +106,31 @@ func TestOpen_PowerCutInDataLikeCommits_Opens(t *testing.T) {
 	}
 }
 
-// With a length that is too great, the last entry seems to be unfinished.
+// If corruption increases the length of the last entry, the entry looks like an interrupted write.
+// Read must still detect the damage, because the entry may have been acknowledged.
 func TestRead_WrongLengthAfterCrash_Refuses(t *testing.T) {
-	d, _ := filled(t)
+	d, _ := filledDisk(t)
 	whole, begin := crashedAfter(t, d, strings.Repeat("x", 100))
 	length := binary.LittleEndian.Uint32(whole[begin+4:])
 	for _, more := range []uint32{1, 8, 16, 24, 256, 1 << 20} {
 		tail := bytes.Clone(whole)
 		binary.LittleEndian.PutUint32(tail[begin+4:], length+more)
 		if _, err := readWith(d, tail); err == nil {
-			t.Errorf("it opens with a length of %d more", more)
+			t.Errorf("Read accepted an entry whose length is too large by %d", more)
 		}
 		clear(tail[begin+8 : written(whole)])
 		if _, err := readWith(d, tail); err == nil {
-			t.Errorf("it opens with a length of %d more, and zeros after it", more)
+			t.Errorf("Read accepted an entry whose length is too large by %d and is followed by zeros", more)
 		}
 	}
 }
 
-// By its last byte the checksum of a commit may pass for a length, or for one that was cut off.
+// Read detects every flipped bit in the last write. The data is chosen so that the checksum in the
+// commitFrame frame ends in zero or in the filler byte, which makes the checksum resemble the length of an
+// entry, or a length that was cut off.
 func TestRead_WrongBitAfterCrash_Refuses(t *testing.T) {
 	for data, last := range map[string]byte{"386": 0, "933": filler[0]} {
-		d, _ := filled(t)
+		d, _ := filledDisk(t)
 		tail, begin := crashedAfter(t, d, data)
 		if got := tail[written(tail)-1]; got != last {
 			t.Fatalf("the commit of %q ends in %#x; this test needs data that makes it %#x", data, got, last)
@@ -132,7 +138,7 @@ func TestRead_WrongBitAfterCrash_Refuses(t *testing.T) {
 		for bit, end := 8*begin, 8*written(tail); bit < end; bit++ {
 			tail[bit/8] ^= 1 << (bit % 8)
 			if _, err := readWith(d, tail); err == nil {
-				t.Errorf("it opens with bit %d wrong in %x", bit-8*begin, tail[begin:end/8])
+				t.Errorf("Read accepted the write with bit %d flipped: %x", bit-8*begin, tail[begin:end/8])
 			}
 			tail[bit/8] ^= 1 << (bit % 8)
 		}

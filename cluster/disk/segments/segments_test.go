@@ -15,10 +15,10 @@ import (
 	"leasehold/cluster/disk/segments"
 )
 
-// small segments are full after some fifty entries.
+// small is a segment size that holds about fifty entries.
 const small = 8 << 10
 
-// disk is a log with what outlives its process.
+// disk holds a log together with the storage that survives a restart.
 type disk struct {
 	files  *clustertest.Files
 	stable *raft.InmemStore
@@ -64,9 +64,10 @@ func read(log raft.LogStore) (string, error) {
 	return b.String(), nil
 }
 
-// Whatever is written and deleted, and however the process ends, the log holds what Raft's own
-// log in memory holds. A write that was cut off is there or not.
-func TestLog_IsWhatItShouldBe(t *testing.T) {
+// This test applies random appends, deletions, restarts and power cuts to the log, and compares the
+// log with Raft's in-memory store after every step. A write that a power cut interrupts must be either
+// complete or absent.
+func TestLog_MatchesInMemoryStore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d, model := newDisk(), raft.NewInmemStore()
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
@@ -88,14 +89,14 @@ func TestLog_IsWhatItShouldBe(t *testing.T) {
 				all := entries(next, next+uint64(r.IntN(30)), r.IntN(400))
 				d.files.StopFlushing()
 				if d.log.StoreLogs(all) == nil {
-					t.Fatal("a write without a flush succeeds")
+					t.Fatal("StoreLogs succeeded although the flush failed")
 				}
 				d.log.Close()
 				d.files = d.files.AfterPowerCut(r)
 				check(d.open())
 				last, err := d.log.LastIndex()
 				check(err)
-				if last >= next { // it was there whole
+				if last >= next { // the whole write survived
 					check(model.StoreLogs(all))
 					next += uint64(len(all))
 				}
@@ -143,8 +144,8 @@ func TestLog_IsWhatItShouldBe(t *testing.T) {
 	})
 }
 
-// Raft goes on for a while after a write has failed, and may write or delete something in the same
-// place. The log opens again all the same, with all that was acknowledged.
+// After a failed write, Raft keeps running for a while and may write or delete at the same indexes.
+// The log refuses these changes, and can be reopened with every acknowledged entry.
 func TestLog_UsedAfterFailedWrite_OpensAgain(t *testing.T) {
 	for name, use := range map[string]func(*segments.Log) error{
 		"write":  func(log *segments.Log) error { return log.StoreLogs(entries(6, 6, 100)) },
@@ -160,24 +161,24 @@ func TestLog_UsedAfterFailedWrite_OpensAgain(t *testing.T) {
 			}
 			d.files.StopFlushing()
 			if d.log.StoreLogs(entries(6, 25, 100)) == nil {
-				t.Fatal("a write without a flush succeeds")
+				t.Fatal("StoreLogs succeeded although the flush failed")
 			}
 			d.files.FlushAgain()
 			if use(d.log) == nil {
-				t.Error("the log can be changed after a write that failed")
+				t.Error("the log accepted a change after a failed write")
 			}
 			if err := errors.Join(d.log.Close(), d.open()); err != nil {
 				t.Fatal(err)
 			}
 			defer d.log.Close()
 			if last, err := d.log.LastIndex(); err != nil || last < 5 {
-				t.Errorf("the last entry is %d, %v", last, err)
+				t.Errorf("after reopening, LastIndex = %d, %v, want at least 5", last, err)
 			}
 		})
 	}
 }
 
-// Entries of all sizes are read back whole, those too that do not fit into one read.
+// Entries of every size are read back intact, including entries that need more than one read.
 func TestGetLog_AnySize(t *testing.T) {
 	d := newDisk()
 	if err := d.open(); err != nil {
@@ -198,7 +199,7 @@ func TestGetLog_AnySize(t *testing.T) {
 		for _, want := range all {
 			var got raft.Log
 			if err := d.log.GetLog(want.Index, &got); err != nil || !bytes.Equal(got.Data, want.Data) {
-				t.Errorf("an entry of %d bytes comes back with %d, %v", len(want.Data), len(got.Data), err)
+				t.Errorf("GetLog of an entry of %d bytes returned %d bytes, %v, want the stored data", len(want.Data), len(got.Data), err)
 			}
 		}
 		if err := errors.Join(d.log.Close(), d.open()); err != nil {

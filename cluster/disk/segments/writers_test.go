@@ -31,6 +31,6 @@ func TestLog_SealedSegments_KeepNoWriteBuffers(t *testing.T) {
 		t.Fatalf("the log has only %d segments", len(names))
 	}
 	if each := (liveHeap() - before) / int64(len(names)); each > 96<<10 {
-		t.Errorf("each segment occupies %d bytes of memory", each)
+		t.Errorf("each segment occupies %d bytes of memory, want at most 96 KiB", each)
 	}
 }

@@ -30,7 +30,7 @@ func TestBacklog_LargeEntriesWaitForTheStateMachine(t *testing.T) {
 			}})
 			synctest.Wait()
 			if waits := f.raft.AppliedIndex() < last; waits != wantWait || awaited.Load() > backlogBytes/uint64(size) {
-				t.Errorf("entries of %d bytes: Raft has queued up to %d and waits for %d", size, f.raft.AppliedIndex(), awaited.Load())
+				t.Errorf("entries of %d bytes: Raft has queued entries up to %d and waits for entry %d to be applied, want waiting = %v", size, f.raft.AppliedIndex(), awaited.Load(), wantWait)
 			}
 			close(caughtUp)
 			<-responses

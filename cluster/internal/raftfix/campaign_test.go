@@ -14,7 +14,7 @@ func TestCampaign_StartsElectionOnlyInGivenTerm(t *testing.T) {
 		f.fill(3, 3)
 		synctest.Wait()
 		if f.shim.Campaign(1) {
-			t.Error("a follower in term 2 campaigns for the end of term 1")
+			t.Error("Campaign(1) = true on a follower in term 2, want false")
 		}
 		if !f.shim.Campaign(2) {
 			t.Fatal("an idle follower does not campaign")

@@ -38,7 +38,7 @@ func TestAwait_EndsWithItsContext(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), timeout/5)
 		defer cancel()
 		if err := f.shim.Await(ctx, func() raft.Future { return f.raft.Apply(nil, 0) }); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v, want %v", err, context.DeadlineExceeded)
+			t.Errorf("Await returned %v, want %v", err, context.DeadlineExceeded)
 		}
 	})
 }

@@ -13,7 +13,7 @@ import (
 func TestManual_TheLibraryKeepsItsTransferFlag(t *testing.T) {
 	field, ok := reflect.TypeFor[raft.Raft]().FieldByName("candidateFromLeadershipTransfer")
 	if !ok || field.Type != reflect.TypeFor[atomic.Bool]() {
-		t.Fatalf("raft.Raft has no field candidateFromLeadershipTransfer of type atomic.Bool, but %+v", field)
+		t.Fatalf("the field candidateFromLeadershipTransfer of raft.Raft is %+v, want a field of type atomic.Bool", field)
 	}
 	run(t, func(t *testing.T, f *fixture) {
 		flag := transferFlag(f.raft)

@@ -66,7 +66,7 @@ func TestRead_AtOrBeyondTheEnd_IsEmpty(t *testing.T) {
 	addRequests(trace, Heartbeat, 2)
 	for _, after := range []uint64{3, 4, 1<<64 - 1} {
 		if page := trace.Read(after, 10); len(page.Records) != 0 || page.Dropped != 0 || page.More || page.BootID != trace.bootID {
-			t.Errorf("Read(%d) = %+v", after, page)
+			t.Errorf("Read(%d) = %+v, want an empty page with the recorder's boot ID", after, page)
 		}
 	}
 }
@@ -94,7 +94,7 @@ func TestRead_CountsOverwrittenRecords(t *testing.T) {
 	}
 	addRequests(trace, PreVote, smallRing) // Record 1 is overwritten too.
 	if page := trace.Read(0, 20000); len(page.Records) != largeRing+smallRing || page.Dropped != 101 || page.More {
-		t.Errorf("both rings are full: %d records, Dropped = %d, More = %v", len(page.Records), page.Dropped, page.More)
+		t.Errorf("both rings are full: %d records, Dropped = %d, More = %v; want %d, 101, false", len(page.Records), page.Dropped, page.More, largeRing+smallRing)
 	}
 }
 
@@ -228,7 +228,7 @@ func TestStores_FailedWriteIsNotRecorded(t *testing.T) {
 		}
 	}
 	if records := trace.Read(0, 10).Records; len(records) != 0 {
-		t.Errorf("recorded %+v", records)
+		t.Errorf("failed writes left the records %+v, want none", records)
 	}
 }
 
@@ -247,7 +247,7 @@ func TestSenders_FollowAnAddressAndStayBounded(t *testing.T) {
 // Config.Trace in package cluster states this size.
 func TestRings_TakeAboutThreeMegabytes(t *testing.T) {
 	if size := (largeRing + smallRing) * reflect.TypeFor[Record]().Size(); size > 3_500_000 {
-		t.Errorf("the rings take %d bytes", size)
+		t.Errorf("the rings take %d bytes, want at most 3.5 MB", size)
 	}
 }
 
