@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// However the tool ends, no node of it is left.
+// Whichever signal ends "leasehold torture", none of its node processes keeps running.
 func TestTorture_LeavesNothingRunning(t *testing.T) {
 	for _, how := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL, syscall.SIGABRT} {
 		t.Run(how.String(), func(t *testing.T) {
@@ -22,14 +22,14 @@ func TestTorture_LeavesNothingRunning(t *testing.T) {
 				t.Fatal(err)
 			}
 			var nodes []int
-			within(t, 30*time.Second, "five nodes that work", func() bool {
+			within(t, 30*time.Second, "five running nodes and a recorded history", func() bool {
 				nodes = childrenOf(cmd.Process.Pid)
 				info, err := os.Stat(filepath.Join(out, "history.jsonl"))
 				return len(nodes) == 5 && err == nil && info.Size() > 0
 			})
 			_ = cmd.Process.Signal(how)
 			checkEnd(t, cmd, how)
-			within(t, 5*time.Second, "the end of all nodes", func() bool {
+			within(t, 5*time.Second, "all nodes to exit", func() bool {
 				for _, pid := range nodes {
 					if s := stateOf(pid); s != "" && s != "Z" {
 						return false
@@ -41,7 +41,8 @@ func TestTorture_LeavesNothingRunning(t *testing.T) {
 	}
 }
 
-// checkEnd ensures that the tool ends, and with no verdict.
+// checkEnd checks that the command exits because of the signal, and not with the exit code of a
+// verdict.
 func checkEnd(t *testing.T, cmd *exec.Cmd, how syscall.Signal) {
 	t.Helper()
 	ended := make(chan error, 1)
@@ -50,14 +51,14 @@ func checkEnd(t *testing.T, cmd *exec.Cmd, how syscall.Signal) {
 	case <-ended:
 	case <-time.After(30 * time.Second):
 		_ = cmd.Process.Kill()
-		t.Errorf("it goes on after %v", how)
+		t.Errorf("the command still runs 30s after the signal %v", how)
 		<-ended
 	}
-	// By the signal itself, so that a script which was interrupted too stops. An ABRT is
-	// answered by Go, with a code of its own.
+	// The command must die from the signal itself, so that a calling shell script stops too. The
+	// exception is SIGABRT, which the Go runtime handles by exiting with its own code.
 	status := cmd.ProcessState.Sys().(syscall.WaitStatus)
 	if status.Signal() != how && !(how == syscall.SIGABRT && status.ExitStatus() > 2) {
-		t.Errorf("%v: it ended with %v", how, cmd.ProcessState)
+		t.Errorf("after the signal %v, the command ended with %v, want it to be killed by that signal", how, cmd.ProcessState)
 	}
 }
 
@@ -68,7 +69,7 @@ func within(t *testing.T, atMost time.Duration, what string, reached func() bool
 		select {
 		case <-time.After(20 * time.Millisecond):
 		case <-deadline:
-			t.Fatalf("%s: not within %v", what, atMost)
+			t.Fatalf("timed out waiting for %s after %v", what, atMost)
 		}
 	}
 }
@@ -88,7 +89,7 @@ func childrenOf(parent int) (pids []int) {
 	return pids
 }
 
-// stateOf returns the letter for the state of a process, "" if there is none.
+// stateOf returns the state letter of a process from /proc, or "" if the process does not exist.
 func stateOf(pid int) string {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -35,7 +35,8 @@ func runWithoutRestart(t *testing.T, exitCode int) (*torture.Outcome, error) {
 	return torture.Run(t.Context(), cfg)
 }
 
-// The machine may be why a node does not start, for example if another process has taken its port.
+// A node may fail to start because of the machine, for example if another process has taken its port.
+// The run then returns an error instead of a verdict.
 func TestTorture_NodeFailsToRestart_NoVerdict(t *testing.T) {
 	t.Parallel()
 	if out, err := runWithoutRestart(t, 125); out != nil || err == nil || !strings.Contains(err.Error(), "refusing to start") {
@@ -43,7 +44,8 @@ func TestTorture_NodeFailsToRestart_NoVerdict(t *testing.T) {
 	}
 }
 
-// A node that has stopped permanently, as a diverged node does, must not cost the run its verdict.
+// If a node stops permanently, as a diverged node does, the run still reaches a verdict: P19 is
+// violated.
 func TestTorture_NodeStopsPermanently_IsAViolation(t *testing.T) {
 	t.Parallel()
 	out, err := runWithoutRestart(t, 78)

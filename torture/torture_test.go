@@ -18,11 +18,11 @@ import (
 
 // program builds leasehold once for all tests of this package.
 var program = sync.OnceValues(func() (string, error) {
-	folder, err := os.MkdirTemp("", "leasehold-torture-test-")
+	dir, err := os.MkdirTemp("", "leasehold-torture-test-")
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(folder, "leasehold")
+	path := filepath.Join(dir, "leasehold")
 	out, err := exec.Command("go", "build", "-buildvcs=false", "-o", path, "leasehold").CombinedOutput()
 	if err != nil {
 		return "", errors.New(string(out))
@@ -32,13 +32,13 @@ var program = sync.OnceValues(func() (string, error) {
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if path, err := program(); err == nil { // built by now, or at once
+	if path, err := program(); err == nil { // builds the program now if no test has done so
 		os.RemoveAll(filepath.Dir(path))
 	}
 	os.Exit(code)
 }
 
-// leasehold prepares a command.
+// leasehold returns a command that runs the built program with the given arguments.
 func leasehold(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	path, err := program()
@@ -48,25 +48,25 @@ func leasehold(t *testing.T, args ...string) *exec.Cmd {
 	return exec.Command(path, args...)
 }
 
-// run returns what the command writes, and its exit code.
+// run runs leasehold and returns its output and exit code.
 func run(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	cmd := leasehold(t, args...)
-	var out, told bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &told
+	var out, errOut bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &errOut
 	err := cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
 	}
-	return out.String(), told.String(), cmd.ProcessState.ExitCode()
+	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
 }
 
 // A run with mixed faults finds no violation. Its saved files give the same verdict again, and a
 // violation if one response in them is forged.
 func TestTorture_Mixed(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it takes most of a minute")
+		t.Skip("takes most of a minute")
 	}
 	t.Parallel()
 	out := filepath.Join(t.ArtifactDir(), "run")
@@ -78,7 +78,7 @@ func TestTorture_Mixed(t *testing.T) {
 		t.Fatalf("exit code %d; run the test with -artifacts to keep the report\n%s%s", code, stdout, stderr)
 	}
 	if lines := strings.Count(stderr, "operations"); lines < 8 {
-		t.Errorf("there are %d lines of progress:\n%s", lines, stderr)
+		t.Errorf("stderr has %d progress lines, want at least 8:\n%s", lines, stderr)
 	}
 	for _, name := range []string{"history.jsonl", "schedule.jsonl", "verdict.json", "report.html", "n1.log", "n2.log", "n3.log"} {
 		if info, err := os.Stat(filepath.Join(out, name)); err != nil || info.Size() == 0 {
@@ -86,7 +86,7 @@ func TestTorture_Mixed(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(filepath.Join(out, "data")); err == nil {
-		t.Error("the data folders of the nodes are left behind")
+		t.Error("the data directories of the nodes were not removed")
 	}
 	checkReport(t, filepath.Join(out, "report.html"))
 	t.Run("again", func(t *testing.T) { recheck(t, out, check.Holds) })
@@ -117,11 +117,11 @@ func checkReport(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	if at := regexp.MustCompile(`(?i)https?://|<script|@import|<link|url\(`).Find(text); at != nil {
-		t.Errorf("the report is not self-contained: it has %q in it", at)
+		t.Errorf("the report is not self-contained: it contains %q", at)
 	}
 	for _, part := range []string{"holds</h1>", "<svg", "prefers-color-scheme: dark", "P16", "redirects"} {
 		if !bytes.Contains(text, []byte(part)) {
-			t.Errorf("the report has no %q in it", part)
+			t.Errorf("the report does not contain %q", part)
 		}
 	}
 }
@@ -144,7 +144,8 @@ func recheck(t *testing.T, path string, want check.Verdict) {
 	}
 }
 
-// cutShort returns a history as a run leaves it that is killed, without the other files.
+// cutShort copies the first half of a history, without the other files of the run. That is what a
+// killed run leaves behind.
 func cutShort(t *testing.T, from string) (path string) {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(from, "history.jsonl"))
@@ -156,7 +157,7 @@ func cutShort(t *testing.T, from string) (path string) {
 	return path
 }
 
-// forge copies a run with one answer changed: the token of a grant that was read.
+// forge copies the files of a run, and changes the token in the response to one read.
 func forge(t *testing.T, from string) (forged string) {
 	t.Helper()
 	forged = filepath.Join(t.TempDir(), "forged")
@@ -169,7 +170,7 @@ func forge(t *testing.T, from string) (forged string) {
 		if name == "history.jsonl" {
 			at := read.FindSubmatchIndex(data)
 			if at == nil {
-				t.Fatal("nobody has read a grant")
+				t.Fatal("the history has no read that returned a token")
 			}
 			data = append(append(bytes.Clone(data[:at[4]]), "999999"...), data[at[5]:]...)
 		}
@@ -185,22 +186,22 @@ func write(t *testing.T, path string, data []byte) {
 	}
 }
 
-// A run without faults proves nothing, and says so.
+// A run without faults proves nothing, so its verdict is inconclusive.
 func TestTorture_None_IsInconclusive(t *testing.T) {
 	if testing.Short() {
-		t.Skip("waits for the shortest run; the simulation has the same, and is quick")
+		t.Skip("waits for the shortest possible run; TestSim_WithoutFaults_Inconclusive checks the same quickly")
 	}
 	t.Parallel()
 	stdout, stderr, code := run(t, "torture", "--seed", "2", "--duration", torture.MinDuration.String(), "--faults", "none", "--out", t.TempDir())
 	if code != int(check.IsInconclusive) || !strings.HasPrefix(stdout, "inconclusive: ") || !strings.Contains(stdout, "no fault was injected") {
-		t.Errorf("exit code %d\n%s%s", code, stdout, stderr)
+		t.Errorf("exit code %d, want an inconclusive verdict because no fault was injected\n%s%s", code, stdout, stderr)
 	}
 	if strings.Contains(stdout, "violated") {
-		t.Errorf("and something does not hold:\n%s", stdout)
+		t.Errorf("a run without faults reports a violation:\n%s", stdout)
 	}
 }
 
-// What cannot be run or read exits with a code that is not a verdict.
+// Invalid arguments and unreadable files result in exit code 3, which is not the code of any verdict.
 func TestTorture_NoVerdict(t *testing.T) {
 	t.Parallel()
 	full := t.TempDir()
@@ -220,7 +221,7 @@ func TestTorture_NoVerdict(t *testing.T) {
 		{"check", broken},
 	} {
 		if stdout, stderr, code := run(t, append([]string{"torture"}, args...)...); code != 3 || stdout != "" || stderr == "" {
-			t.Errorf("%v: exit code %d, output %q, errors %q", args, code, stdout, stderr)
+			t.Errorf("%v: exit code %d, stdout %q, stderr %q; want code 3 and a message on stderr only", args, code, stdout, stderr)
 		}
 	}
 }

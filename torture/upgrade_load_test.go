@@ -23,8 +23,8 @@ const (
 	counterName = "counter"
 )
 
-// upgradeLoad is the clients of the upgrade test. Apart from startSlots, it uses only requests that
-// every release serves. It remembers what the cluster has acknowledged.
+// upgradeLoad runs the clients of the upgrade test, and remembers what the cluster has acknowledged.
+// Apart from startSlots, it uses only requests that every release supports.
 //
 // Each worker is a goroutine that runs rounds. A round retries its requests until their outcome is
 // known, and the load pauses and stops only between rounds. So no request has an unknown outcome
@@ -88,7 +88,7 @@ func (l *upgradeLoad) startSlots() {
 
 func (l *upgradeLoad) keepSlot(name, holder string, slots int) wire.Grant {
 	g, err := l.acquireSlot(name, holder, longTTL, slots)
-	// The leader refuses slots until it has learned the level of every member.
+	// The leader refuses slots until it has learned that every member supports them.
 	for deadline := time.Now().Add(upgradeTimeout); isNotUpgraded(err) && time.Now().Before(deadline); {
 		work.Sleep(l.ctx, 50*time.Millisecond)
 		g, err = l.acquireSlot(name, holder, longTTL, slots)

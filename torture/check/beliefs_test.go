@@ -8,7 +8,8 @@ import (
 	"leasehold/torture/history"
 )
 
-// A server that violates P3 may use one token for two leases.
+// A server that violates P3 (unique tokens) may use one token for two leases. The expiry of one of
+// these leases must not be reported as a violation of P21 for the holder of the other.
 func TestCheck_Belief_IgnoresExpiryOfAnotherLeaseWithSameToken(t *testing.T) {
 	var s story
 	o, token := s.logAcquire("a", "x", 0)

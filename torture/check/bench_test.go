@@ -10,9 +10,9 @@ import (
 	"leasehold/torture/history"
 )
 
-// long is a run of a minute: 20 clients and 24 names, and so many calls that
-// there are about 50,000 operations in the end.
-func long(tb testing.TB) *history.History {
+// longHistory simulates one minute with 20 clients and 24 lease names, which produces about 50,000
+// operations.
+func longHistory(tb testing.TB) *history.History {
 	names := simNames
 	defer func() { simNames = names }()
 	simNames = nil
@@ -27,21 +27,21 @@ func long(tb testing.TB) *history.History {
 	return h
 }
 
-// A history of the size that torture records is checked to its end. BenchmarkCheck measures how
-// long that takes.
+// Check reaches a verdict on a history as large as those of the torture test. BenchmarkCheck measures
+// how long that takes.
 func TestCheck_LongHistory_Holds(t *testing.T) {
 	if testing.Short() || raceEnabled {
 		t.Skip("checks 50,000 operations")
 	}
 	params := check.DefaultParams()
 	params.LinearizeTimeout = 10 * time.Minute // the verdict must not depend on the speed of the machine
-	if report := check.Check(long(t), params); report.Verdict != check.Holds {
+	if report := check.Check(longHistory(t), params); report.Verdict != check.Holds {
 		t.Fatal(text(report))
 	}
 }
 
 func BenchmarkCheck(b *testing.B) {
-	h := long(b)
+	h := longHistory(b)
 	b.ReportMetric(float64(len(h.Operations)), "operations")
 	b.ReportAllocs()
 	for b.Loop() {

@@ -8,15 +8,16 @@ import (
 	"leasehold/torture/history"
 )
 
-// simClient does one thing after another.
+// simClient is a simulated client that performs random operations, one at a time.
 type simClient struct {
 	w      *simulation
 	name   string
-	tokens map[string]uint64 // leases that it believes it holds
+	tokens map[string]uint64 // tokens of the leases that the client believes it holds
 	ttls   map[string]time.Duration
 	count  int
 }
 
+// again schedules the client's next operation, unless the run has ended.
 func (c *simClient) again(history.Operation) {
 	if !c.w.over() {
 		c.w.after(c.w.between(5, c.w.pace), c.act)
@@ -65,7 +66,7 @@ func (c *simClient) act() {
 		c.w.call(op, false, c.again)
 	case c.w.busy && c.w.chance(80):
 		c.again(op)
-	default: // a pause in which the lease runs out
+	default: // pause for so long that the lease may expire
 		c.w.after(c.w.between(300, 1200), c.act)
 	}
 }
@@ -106,7 +107,7 @@ func (c *simClient) acquired(o history.Operation) {
 			break
 		}
 		fallthrough
-	case o.Outcome == history.Unknown: // once more, the same
+	case o.Outcome == history.Unknown: // repeat the same request
 		o.Answer, o.Outcome, o.Code = history.Answer{}, "", ""
 		c.w.call(o, c.w.over(), c.acquired)
 		return
@@ -114,7 +115,7 @@ func (c *simClient) acquired(o history.Operation) {
 	c.again(o)
 }
 
-// released repeats a release of which nobody knows what came.
+// released retries a release whose outcome is unknown.
 func (c *simClient) released(o history.Operation) {
 	if o.Outcome != history.Unknown {
 		c.again(o)
@@ -125,13 +126,14 @@ func (c *simClient) released(o history.Operation) {
 }
 
 func (c *simClient) renewed(o history.Operation) {
-	if o.Outcome == history.Refused && c.w.chance(70) { // else it goes on with a dead token
+	if o.Outcome == history.Refused && c.w.chance(70) { // otherwise the client keeps using the stale token
 		delete(c.tokens, o.Name)
 	}
 	c.again(o)
 }
 
-// write reads a counter and adds one, with a token and sometimes with its lease.
+// write increments a counter in a register. The write carries the client's token, and sometimes also
+// the name of the lease as a guard.
 func (c *simClient) write(op history.Operation) {
 	name, _ := lease.SplitSlot(op.Name)
 	read := history.Operation{Client: c.name, Kind: history.ReadValue, Register: "r/" + name}

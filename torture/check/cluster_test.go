@@ -12,9 +12,9 @@ import (
 	"leasehold/torture/history"
 )
 
-// simulation is a small cluster and its clients on a simulated clock: the real table,
-// one entry at a time, behind a network that delays and loses. What it records
-// is a right history by construction.
+// simulation models a small cluster and its clients on a simulated clock. It applies one entry at a
+// time to a real lease table, behind a network that delays and loses messages. The history that it
+// records is correct by construction.
 type simulation struct {
 	rng *rand.Rand
 	rec *history.Recorder
@@ -28,11 +28,11 @@ type simulation struct {
 	waiting     map[history.Attempt][]*flight
 	ids         int
 	length      time.Duration
-	pace        int // milliseconds between the actions of a client, at most
+	pace        int // maximum pause between two operations of a client, in milliseconds
 	snapshotAt  uint64
-	start       *history.Start // the state at that index
+	start       *history.Start // the state at index snapshotAt
 	slots       bool           // most acquires request slots
-	busy        bool           // many calls: less is lost, waited for and paused, and the network is quick
+	busy        bool           // maximizes the number of calls: fewer losses, waits and pauses, and a fast network
 }
 
 const (
@@ -42,14 +42,14 @@ const (
 
 var simNames = []string{"a", "b", "jobs/c", "jobs/d"}
 
-// simulate runs clients for some seconds and returns what they saw.
+// simulate runs six clients for simLength and returns the recorded history.
 func simulate(seed uint64) *history.History {
 	w := &simulation{rng: rand.New(rand.NewPCG(seed, 7)), rec: history.NewRecorder(nil), term: 1, length: simLength}
 	w.rec.Add(history.Run{Title: "simulated", Seed: seed})
 	return w.run(6, 150)
 }
 
-// run lets so many clients act until the time is over.
+// run simulates the given number of clients until the end of the run, and returns the history.
 func (w *simulation) run(clients, pace int) *history.History {
 	w.pace, w.waiting = pace, make(map[history.Attempt][]*flight)
 	w.lead()
@@ -60,7 +60,7 @@ func (w *simulation) run(clients, pace int) *history.History {
 	w.after(w.between(2000, 4000), w.changeLeader)
 	w.after(50*time.Millisecond, w.sample)
 	w.after(500*time.Millisecond, w.probe)
-	w.after(time.Second, w.loseAnswer)
+	w.after(time.Second, w.loseResponse)
 	for w.due.Len() > 0 {
 		next := heap.Pop(&w.due).(timer)
 		w.now = next.at
@@ -79,7 +79,7 @@ func (w *simulation) between(lo, hi int) time.Duration {
 
 func (w *simulation) chance(percent int) bool { return w.rng.IntN(100) < percent }
 
-// trouble is a chance that is small in a busy run.
+// trouble is like chance, but its probability is 30 times lower in a busy run.
 func (w *simulation) trouble(percent int) bool {
 	if w.busy {
 		return w.rng.IntN(3000) < percent
@@ -87,7 +87,7 @@ func (w *simulation) trouble(percent int) bool {
 	return w.chance(percent)
 }
 
-// hop is how long a message takes.
+// hop returns a random one-way network delay.
 func (w *simulation) hop() time.Duration {
 	if w.busy {
 		return w.between(1, 4)
@@ -100,11 +100,11 @@ func (w *simulation) after(d time.Duration, do func()) {
 	heap.Push(&w.due, timer{w.now + d, w.ids, do})
 }
 
-// over reports whether clients are to stop. What is under way comes to its end.
+// over reports whether clients must stop starting operations. Calls in flight still complete.
 func (w *simulation) over() bool { return w.now > w.length }
 
-// apply commits a command and follows what it does: deadlines are set, waiters
-// are answered.
+// apply commits a command and handles its effects: it sets deadlines, records events and responds to
+// waiters.
 func (w *simulation) apply(c lease.Command) lease.Result {
 	w.index++
 	e := history.Entry{Node: "n1", Index: w.index, Term: w.term, At: 1_700_000_000_000 + w.now.Milliseconds(), Kind: "command", Command: c}
@@ -155,7 +155,8 @@ func (w *simulation) catchUp(n int) {
 	w.log = w.log[n:]
 }
 
-// arm sets the deadline of a lease. It holds only for this term.
+// arm schedules the Expire, Admit or Reopen that a lease needs next. As on a real leader, the timers
+// for Expire and Reopen are valid only in the current term.
 func (w *simulation) arm(l *lease.Lease) {
 	term := w.term
 	switch l.State() {
@@ -194,8 +195,8 @@ func (w *simulation) lead() {
 
 func (w *simulation) leader() string { return fmt.Sprintf("n%d", w.term%3+1) }
 
-// changeLeader also sends an expiry of the old term into the new one, where it
-// must do nothing.
+// changeLeader starts a new term. It also applies an Expire from the old term, which must have no
+// effect.
 func (w *simulation) changeLeader() {
 	w.term++
 	w.lead()
@@ -234,8 +235,9 @@ func (w *simulation) probe() {
 	})
 }
 
-// loseAnswer breaks the connection of an acquire, whose client then looks what came of it.
-func (w *simulation) loseAnswer() {
+// loseResponse breaks the connection of an acquire. The client then looks up the outcome of its
+// request.
+func (w *simulation) loseResponse() {
 	op := history.Operation{Client: "unlucky", Kind: history.Acquire, Name: "unlucky", Holder: "unlucky", RequestID: "1", TTL: 200 * time.Millisecond, Call: w.now}
 	f := &flight{w: w, op: op, lost: true, done: func(history.Operation) {
 		w.call(history.Operation{Client: op.Client, Kind: history.Lookup, Name: op.Name, Holder: op.Holder, RequestID: op.RequestID}, true, func(history.Operation) {})
@@ -249,7 +251,7 @@ type timer struct {
 	do  func()
 }
 
-// timers is a heap of them.
+// timers implements heap.Interface, with the earliest timer first.
 type timers []timer
 
 func (t timers) Len() int { return len(t) }

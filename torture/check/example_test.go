@@ -8,10 +8,10 @@ import (
 	"leasehold/torture/history"
 )
 
-// Two clients are told within half a second that they hold a lease of one second.
-// No log is needed to see that this is too early.
+// Two clients are granted the same lease within half a second, although its TTL is one second. The
+// responses alone prove the violation, so the check needs no log.
 func ExampleCheck() {
-	rec := history.NewRecorder(nil) // a file, to keep what was recorded
+	rec := history.NewRecorder(nil) // pass a file instead of nil to save the history
 	rec.Add(history.Operation{
 		Client: "c1", Kind: history.Acquire, Name: "jobs/x", Holder: "c1", RequestID: "r1", TTL: time.Second,
 		Call: 0, Return: 10 * time.Millisecond, Outcome: history.OK, Answer: history.Answer{Token: 5},

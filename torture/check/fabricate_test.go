@@ -8,7 +8,7 @@ import (
 	"leasehold/torture/history"
 )
 
-// story is a small history made by hand.
+// story builds a small history step by step.
 type story struct {
 	h     history.History
 	table lease.Table
@@ -16,8 +16,8 @@ type story struct {
 
 const ms = time.Millisecond
 
-// entry appends a command to the log and returns its index. The log begins with
-// one of Raft's own entries, as a real one does.
+// entry appends a command to the log and returns its index. Like a real log, the log begins with a
+// configuration entry.
 func (s *story) entry(c lease.Command) uint64 {
 	if len(s.h.Entries) == 0 {
 		s.h.Entries = append(s.h.Entries, history.Entry{Node: "n1", Index: 1, Term: 1, Kind: "configuration"})
@@ -28,7 +28,7 @@ func (s *story) entry(c lease.Command) uint64 {
 	return e.Index
 }
 
-// op records an operation that took from one time to another.
+// op records an operation that was called at time from and returned at time to.
 func (s *story) op(from, to time.Duration, o history.Operation) {
 	o.ID, o.Call, o.Return = len(s.h.Operations)+1, from, to
 	if o.Client == "" {
@@ -40,7 +40,8 @@ func (s *story) op(from, to time.Duration, o history.Operation) {
 	s.h.Operations = append(s.h.Operations, o)
 }
 
-// acquire is an answered acquire of a second's TTL, index 0: without a log.
+// acquire returns a successful acquire with a TTL of one second. Pass index 0 if the history has no
+// log.
 func acquire(name, holder string, token, index uint64) history.Operation {
 	return history.Operation{
 		Kind: history.Acquire, Name: name, Holder: holder, RequestID: fmt.Sprintf("r%d", token), TTL: time.Second,
@@ -82,8 +83,8 @@ func refused(o history.Operation, code string) history.Operation {
 	return o
 }
 
-// logAcquire is the command that such an acquire asks for, with the request id of
-// the token that it is going to get.
+// logAcquire appends an Acquire command to the log. It returns the matching operation, which the
+// caller must still record, and the index of the entry. The request ID is derived from that index.
 func (s *story) logAcquire(name, holder string, wait time.Duration) (history.Operation, uint64) {
 	next := uint64(max(2, len(s.h.Entries)+1))
 	o := acquire(name, holder, next, next)

@@ -7,10 +7,11 @@ import (
 	"leasehold/torture/history"
 )
 
-// fabricatedAnswers have answers that the log or the faults do not explain.
+// fabricatedAnswers are histories with responses that neither the log nor the faults explain. See
+// [fabrication] for the fields of each case.
 var fabricatedAnswers = []fabrication{
 	{
-		"P13", "a node with another state than the log", "at index 2 the state of n1 is", nil,
+		"P13", "the state of a node differs from the log", "at index 2 the state of n1 is", nil,
 		func(s *story, broken bool) {
 			s.entry(lease.Lead{Node: "n1"})
 			hash := history.Hash(s.table.Hash())
@@ -21,7 +22,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "more time than the TTL", "was told that 1001 ms remain", nil,
+		"P14", "the remaining time exceeds the TTL", "was told that 1001 ms remain", nil,
 		func(s *story, broken bool) {
 			o, _ := s.logAcquire("a", "x", 0)
 			o.Answer.RemainingMillis = new(int64(1000))
@@ -32,7 +33,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "an entry that nobody asked for", "entry 3 of the log was not requested by any client", nil,
+		"P14", "an entry that no client requested", "entry 3 of the log was not requested by any client", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -46,7 +47,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "carried out although nothing was to happen", "x was told that nothing happened, but entry 3 applies the request", nil,
+		"P14", "a request is applied after a definite failure", "x was told that nothing happened, but entry 3 applies the request", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -59,7 +60,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "an answer that the log has lost", "x received a response from index 3, but the log ends at 2", nil,
+		"P14", "an acknowledged entry is missing from the log", "x received a response from index 3, but the log ends at 2", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -71,7 +72,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "an order against real time", "a response from index 4 was received before y sent its request, but that request's response is from index 3", nil,
+		"P14", "the log order contradicts real time", "a response from index 4 was received before y sent its request, but that request's response is from index 3", nil,
 		func(s *story, broken bool) {
 			first, _ := s.logAcquire("a", "x", 0)
 			second, _ := s.logAcquire("b", "y", 0)
@@ -110,7 +111,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "a full queue for who needs no place", "x holds a under token 2 but its reclaim was refused", nil,
+		"P14", "a reclaim is refused because the queue is full", "x holds a under token 2 but its reclaim was refused", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			o.Answer.Node = "n1"
@@ -154,7 +155,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P16", "a stale read that goes back", "on connection c1 a read from index 8 followed one from index 9", nil,
+		"P16", "a stale read that is older than the previous read", "on connection c1 a read from index 8 followed one from index 9", nil,
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, staleRead("c1", 9))
 			session := "c2"
@@ -165,7 +166,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P16", "a stale read without its label", "is not marked as stale", nil,
+		"P16", "a stale read that is not marked as stale", "is not marked as stale", nil,
 		func(s *story, broken bool) {
 			o := staleRead("c1", 9)
 			o.Answer.Stale = !broken
@@ -173,7 +174,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P16", "a stale read of what never was", "reader read at index 2 that a is free", nil,
+		"P16", "a stale read of a state that never existed", "reader read at index 2 that a is free", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -185,7 +186,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P17", "a renewal in time loses", "reached n1 5ms before the deadline, but entry 3 expired it before the renewal's entry 4", nil,
+		"P17", "an expiry overtakes a timely renewal", "reached n1 5ms before the deadline, but entry 3 expired it before the renewal's entry 4", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -200,7 +201,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P18", "a write after it was looked for", "a lookup at index 2 did not find it, but entry 3 applies it", nil,
+		"P18", "a write is applied after a read did not find it", "a lookup at index 2 did not find it, but entry 3 applies it", nil,
 		func(s *story, broken bool) {
 			s.entry(lease.Lead{Node: "n1"})
 			o := write("r", 0, "1")
@@ -215,7 +216,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P18", "an acquire after it was looked up", "a lookup at index 2 did not find it, but entry 3 applies it", nil,
+		"P18", "an acquire is applied after a lookup did not find it", "a lookup at index 2 did not find it, but entry 3 applies it", nil,
 		func(s *story, broken bool) {
 			s.entry(lease.Lead{Node: "n1"})
 			o, at := s.logAcquire("a", "x", 0)

@@ -5,7 +5,8 @@ import (
 	"leasehold/torture/history"
 )
 
-// fabricatedOrder break the order of states, leaders, tokens and writes.
+// fabricatedOrder are histories that violate the agreement between nodes or the order of tokens, calls
+// and writes. See [fabrication] for the fields of each case.
 var fabricatedOrder = []fabrication{
 	{
 		"P1", "two states at one index", "at index 7 the state of n1 is 000000000000000a but the state of n2 is 000000000000000b", nil,
@@ -41,7 +42,7 @@ var fabricatedOrder = []fabrication{
 		},
 	},
 	{
-		"P3", "a token given twice", "token 5 identifies two grants, to x and to y", nil,
+		"P3", "a token granted twice", "token 5 identifies two grants, to x and to y", nil,
 		func(s *story, broken bool) {
 			token := uint64(6)
 			if broken {
@@ -63,7 +64,7 @@ var fabricatedOrder = []fabrication{
 		},
 	},
 	{
-		"P5", "free while it is held", "was told that it is free; no order of the calls explains both",
+		"P5", "a read reports a held lease as free", "was told that it is free; no order of the calls explains both",
 		[]string{"P8"},
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
@@ -77,7 +78,7 @@ var fabricatedOrder = []fabrication{
 		},
 	},
 	{
-		"P5b", "held by nobody", "was told that somebody holds it; no order of the calls explains both", nil,
+		"P5b", "a free lease is refused as held", "was told that somebody holds it; no order of the calls explains both", nil,
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, acquire("a", "x", 5, 0))
 			s.op(20*ms, 30*ms, release("a", "x", 5, 0))
@@ -103,7 +104,7 @@ var fabricatedOrder = []fabrication{
 		},
 	},
 	{
-		"P6", "a token that was overtaken", "register r accepted a write with token 7 after one with token 9", nil,
+		"P6", "a stale token is accepted", "register r accepted a write with token 7 after one with token 9", nil,
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, write("r", 9, "1"))
 			o := write("r", 7, "2")
@@ -114,7 +115,7 @@ var fabricatedOrder = []fabrication{
 		},
 	},
 	{
-		"P6", "an overtaken token by the log's order", "register r accepted a write with token 7 after one with token 9", nil,
+		"P6", "a stale token is accepted, according to the log indexes", "register r accepted a write with token 7 after one with token 9", nil,
 		func(s *story, broken bool) {
 			first, second := write("r", 9, "1"), write("r", 7, "2")
 			first.Answer.Index, second.Answer.Index = 20, 19

@@ -7,10 +7,11 @@ import (
 	"leasehold/torture/history"
 )
 
-// fabricatedTimes let a lease end too early or too late, or come back.
+// fabricatedTimes are mostly histories in which a grant ends too early or too late, or is used after
+// its end. See [fabrication] for the fields of each case.
 var fabricatedTimes = []fabrication{
 	{
-		"P8", "granted before the TTL was over, by the answers", "token 6 of a was acknowledged at 0.900s", nil,
+		"P8", "granted before the TTL ended, according to the responses", "token 6 of a was acknowledged at 0.900s", nil,
 		func(s *story, broken bool) {
 			known := 1000 * ms
 			if broken {
@@ -21,7 +22,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "granted before the renewed TTL was over", "could not expire before", nil,
+		"P8", "granted before the renewed TTL ended", "could not expire before", nil,
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, acquire("a", "x", 5, 0))
 			s.op(500*ms, 510*ms, renew("a", "x", 5, 0))
@@ -58,7 +59,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "expired early, by the log", "token 2 of a expired at index 4", nil,
+		"P8", "expired early, according to the log", "token 2 of a expired at index 4", nil,
 		func(s *story, broken bool) {
 			o, token := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -73,11 +74,11 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "expired early, beside a write that a read refused", "token 2 of a expired at index 3", nil,
+		"P8", "expired early, with a write that was refused without an entry", "token 2 of a expired at index 3", nil,
 		func(s *story, broken bool) {
 			o, token := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
-			s.op(500*ms, 510*ms, history.Operation{ // it reports the index of the grant, which is older
+			s.op(500*ms, 510*ms, history.Operation{ // refused without an entry, so it reports the older index of the grant
 				Client: "y", Kind: history.Write, Register: "r", Value: new("v"), Token: token, Guard: "b",
 				Outcome: history.Refused, Code: "stale_token", Answer: history.Answer{Index: token},
 			})
@@ -96,7 +97,7 @@ var fabricatedTimes = []fabrication{
 			s.op(0, 10*ms, o)
 			s.entry(lease.Lead{Node: "n2"})
 			s.h.Entries[2].Term = 2
-			for i, term := range []uint64{1, 1, 1, 2} { // it got into its term after 600 ms
+			for i, term := range []uint64{1, 1, 1, 2} { // the samples prove that term 2 began after 600 ms
 				s.h.Samples = append(s.h.Samples, history.Sample{At: time.Duration(500+100*i) * ms, Node: "n2", Term: term})
 			}
 			end := s.entry(lease.Expire{Name: "a", Token: token, Renewal: token, Term: 2})
@@ -109,7 +110,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "a lock delay cut short, by the log", "the lock delay of a after token 2 ended at index 4", nil,
+		"P8", "a lock delay cut short, according to the log", "the lock delay of a after token 2 ended at index 4", nil,
 		func(s *story, broken bool) {
 			token := s.entry(lease.Acquire{Name: "a", Holder: "x", RequestID: "r2", TTL: time.Second, LockDelay: 300 * ms})
 			o := acquire("a", "x", token, token)
@@ -126,7 +127,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "nobody holds it when somebody looks", "reader was told at 0.950s that a is free, although token 5 could not expire before 0.980s", nil,
+		"P8", "a read finds the lease free before the TTL ended", "reader was told at 0.950s that a is free, although token 5 could not expire before 0.980s", nil,
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, acquire("a", "x", 5, 0))
 			s.op(20*ms, 30*ms, acquire("b", "x", 6, 0))
@@ -182,7 +183,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P9", "held for too long, by the answers", "reader called at 6.000s and found a still held under token 5", nil,
+		"P9", "held for too long, according to the responses", "reader called at 6.000s and found a still held under token 5", nil,
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, acquire("a", "x", 5, 0))
 			if !broken {
@@ -192,7 +193,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P9", "held for too long, by the log", "found a still held under token 2", nil,
+		"P9", "held for too long, according to the log", "found a still held under token 2", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -219,7 +220,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P10", "a dead token renews", "x renewed token 5 of a at 0.040s, after x had been told at 0.030s",
+		"P10", "the token of an ended grant is renewed", "x renewed token 5 of a at 0.040s, after x had been told at 0.030s",
 		[]string{"P5b"},
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, acquire("a", "x", 5, 0))
@@ -232,7 +233,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P10", "a wait that is over makes a grant", "y was told that its wait for a had ended, but was granted token 6 afterwards", nil,
+		"P10", "a request is granted after its wait has ended", "y was told that its wait for a had ended, but was granted token 6 afterwards", nil,
 		func(s *story, broken bool) {
 			first, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, first)
@@ -258,7 +259,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P21", "held beyond the expiry, by its client", "x reported until 1.200s that it held a, but token 2 had expired by 1.050s", nil,
+		"P21", "the client reports an expired grant as held", "x reported until 1.200s that it held a, but token 2 had expired by 1.050s", nil,
 		func(s *story, broken bool) {
 			o, token := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -272,7 +273,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P21", "a value that comes back", `x had set the value of a to "new", but entry 4 restores the older value "old"`, nil,
+		"P21", "an old value is restored", `x had set the value of a to "new", but entry 4 restores the older value "old"`, nil,
 		func(s *story, broken bool) {
 			o, token := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)

@@ -8,16 +8,16 @@ import (
 	"leasehold/torture/history"
 )
 
-// flight is a call on its way.
+// flight is a simulated call that is in flight.
 type flight struct {
 	w    *simulation
 	op   history.Operation
 	done func(history.Operation)
-	lost bool // its answer does not come back
-	over bool
+	lost bool // the response will be lost
+	over bool // the call has returned
 }
 
-// call sends a request over the network. Safe calls are not lost.
+// call sends a request over the simulated network. If safe is set, the call suffers no faults.
 func (w *simulation) call(op history.Operation, safe bool, done func(history.Operation)) {
 	op.Call = w.now
 	f := &flight{w: w, op: op, done: done}
@@ -36,7 +36,7 @@ func (w *simulation) call(op history.Operation, safe bool, done func(history.Ope
 		delay = w.between(200, 500)
 	}
 	if repeatable := op.Kind == history.Renew || op.Kind == history.Release || op.Kind == history.Acquire && op.Wait == 0; repeatable && !safe && w.trouble(3) {
-		f.op.Attempts = 2 // the first answer is lost, and the client asks again by itself
+		f.op.Attempts = 2 // the first response is lost, and the client library retries
 		w.after(delay/2, func() { w.apply(commandOf(f.op)) })
 	}
 	w.after(delay, func() { f.serve() })
@@ -58,7 +58,7 @@ func (f *flight) finish(o history.Operation) {
 	f.done(o)
 }
 
-// answer sends the answer back, or breaks the connection instead.
+// answer delivers the response, or breaks the connection if the response is to be lost.
 func (f *flight) answer(o history.Operation) {
 	if f.lost {
 		o = f.op
@@ -67,7 +67,7 @@ func (f *flight) answer(o history.Operation) {
 	f.w.after(f.w.hop(), func() { f.finish(o) })
 }
 
-// endWait answers a call that waited.
+// endWait responds to a queued acquire, with either a grant or a timeout.
 func (f *flight) endWait(r lease.Result) {
 	o := f.op
 	o.Answer.Index, o.Answer.Term = r.Entry.Index, r.Entry.Term
@@ -97,7 +97,7 @@ var simCodes = map[error]string{
 	lease.ErrRequestEnded: "request_ended", lease.ErrStaleToken: "stale_token", lease.ErrNotLive: "stale_token",
 }
 
-// serve is what the leader does with the request.
+// serve handles the request as the leader would, or as a follower would for a stale read.
 func (f *flight) serve() {
 	w, o := f.w, f.op
 	switch o.Kind {
@@ -161,14 +161,14 @@ func (f *flight) serve() {
 	f.answer(o)
 }
 
-// arrived is what instrumentation would say of a renewal.
+// arrived records the arrival of a renewal at the leader, as an instrumented node would.
 func (w *simulation) arrived(o history.Operation) {
 	if w.table.Get(o.Name).Live(o.Token) != nil {
 		w.rec.Add(history.Arrival{At: w.now, Node: w.leader(), Term: w.term, Name: o.Name, Token: o.Token, Left: time.Millisecond, Index: w.index + 1})
 	}
 }
 
-// wait keeps the call in the queue until its turn or the end of its wait.
+// wait keeps the call in the queue until it is granted the lease or its wait times out.
 func (f *flight) wait(r lease.Result) {
 	w, a, place := f.w, f.op.Attempt(), r.Waiter.Place
 	w.waiting[a] = append(w.waiting[a], f)

@@ -10,13 +10,13 @@ import (
 	"leasehold/torture/history"
 )
 
-// mutations each turn a right history into a wrong one, or say that this one has
-// no place for it. The checker must find every one of them.
+// mutations lists changes that turn a correct history into an incorrect one. The checker must detect
+// each of them. A mutate function returns false if the history has nothing that it can change.
 var mutations = []struct {
 	name   string
 	mutate func(h *history.History) bool
-	// byLog and byAnswers are properties of which one at least must be violated, with
-	// the log and when the log is taken away. Empty: it cannot be seen that way.
+	// At least one property in byLog must be violated if the history has its log, and at least one in
+	// byAnswers if the log is removed. If a list is nil, that check is skipped.
 	byLog, byAnswers []string
 }{
 	{
@@ -25,7 +25,7 @@ var mutations = []struct {
 		nil,
 	},
 	{
-		"double a grant", onOp(isFreshGrant, func(h *history.History, o *history.Operation) {
+		"duplicate a grant", onOp(isFreshGrant, func(h *history.History, o *history.Operation) {
 			twin := *o
 			twin.Holder, twin.Client = "intruder", "intruder"
 			h.Operations = append(h.Operations, twin)
@@ -35,41 +35,41 @@ var mutations = []struct {
 	},
 	{"swap two grants", swapGrants, []string{"P3", "P14"}, []string{"P4", "P5b"}},
 	{"drop an expiry from the log", onEntry(isExpiry, func(e *history.Entry) { e.Command, e.Kind = nil, "noop" }), []string{"P13"}, nil},
-	{"give an entry another content", onEntry(isAcquire, func(e *history.Entry) {
+	{"change the holder in an entry", onEntry(isAcquire, func(e *history.Entry) {
 		c := e.Command.(lease.Acquire)
 		c.Holder += "'"
 		e.Command = c
 	}), []string{"P13", "P14"}, nil},
-	{"shift a call behind a later answer", shiftBehind, []string{"P14"}, nil},
+	{"move a call after the response to a later entry", shiftBehind, []string{"P14"}, nil},
 	{"renew until just before the expiry", renewLate, []string{"P8"}, nil},
 	{"grant early", grantEarly, nil, []string{"P8"}},
 	{
-		"refuse a renewal that was carried out", onOp(is(history.Renew, history.OK), func(_ *history.History, o *history.Operation) {
+		"report an applied renewal as refused", onOp(is(history.Renew, history.OK), func(_ *history.History, o *history.Operation) {
 			o.Outcome, o.Code = history.Refused, "lease_lost"
 		}),
 		[]string{"P14"},
 		nil,
 	},
 	{
-		"carry out a renewal that was refused", onOp(isLost, func(_ *history.History, o *history.Operation) {
+		"report a refused renewal as applied", onOp(isLost, func(_ *history.History, o *history.Operation) {
 			o.Outcome, o.Code = history.OK, ""
 		}),
 		[]string{"P14"},
 		nil,
 	},
 	{
-		"refuse an acquire that was granted", onOp(isFreshGrant, func(_ *history.History, o *history.Operation) {
+		"report a granted acquire as refused", onOp(isFreshGrant, func(_ *history.History, o *history.Operation) {
 			o.Outcome, o.Code, o.Answer = history.Refused, "held", history.Answer{Index: o.Answer.Index}
 		}),
 		[]string{"P14"},
 		nil,
 	},
 	{
-		"say that nothing happened", onOp(is(history.Release, history.OK), func(_ *history.History, o *history.Operation) { o.Outcome = history.Nothing }),
+		"report an applied release as failed", onOp(is(history.Release, history.OK), func(_ *history.History, o *history.Operation) { o.Outcome = history.Nothing }),
 		[]string{"P14"},
 		nil,
 	},
-	{"forget an operation", func(h *history.History) bool {
+	{"omit an operation", func(h *history.History) bool {
 		i := slices.IndexFunc(h.Operations, func(o history.Operation) bool { return o.Kind == history.Write && o.Outcome == history.OK })
 		if i >= 0 {
 			h.Operations = slices.Delete(h.Operations, i, i+1)
@@ -77,7 +77,7 @@ var mutations = []struct {
 		return i >= 0
 	}, []string{"P14"}, nil},
 	{
-		"read free what is held", onOp(isHeldRead, func(_ *history.History, o *history.Operation) {
+		"read a held lease as free", onOp(isHeldRead, func(_ *history.History, o *history.Operation) {
 			o.Answer.State, o.Answer.Token, o.Answer.Holder = "free", 0, ""
 		}),
 		[]string{"P14"},
@@ -91,10 +91,10 @@ var mutations = []struct {
 		[]string{"P9", "P10", "P5b"},
 	},
 	{"read an old grant", readOld, []string{"P14"}, []string{"P10", "P5b"}},
-	{"use a dead token", useDead, []string{"P14", "P10"}, []string{"P10", "P5b"}},
+	{"renew an ended grant", useDead, []string{"P14", "P10"}, []string{"P10", "P5b"}},
 	{"one request, two tokens", twoTokens, []string{"P11", "P14"}, []string{"P11"}},
 	{
-		"set back a stale read", onOp(isLaterStale, func(_ *history.History, o *history.Operation) { o.Answer.Index = 1 }),
+		"make a stale read older than the previous read", onOp(isLaterStale, func(_ *history.History, o *history.Operation) { o.Answer.Index = 1 }),
 		[]string{"P16"},
 		[]string{"P16"},
 	},
@@ -121,8 +121,8 @@ var mutations = []struct {
 	}, []string{"P2"}, []string{"P2"}},
 }
 
-// Each kind of change that makes a history wrong is found, by a property that is
-// about it; and what the answers alone can show is found without the log.
+// The checker detects each mutation as a violation of a property that concerns it. If the responses
+// alone prove the violation, the checker also detects it without the log.
 func TestCheck_MutatedHistories_AreViolated(t *testing.T) {
 	seeds := 16
 	if testing.Short() || raceEnabled {
@@ -146,7 +146,7 @@ func TestCheck_MutatedHistories_AreViolated(t *testing.T) {
 				}
 			}
 			if made < seeds/4 {
-				t.Errorf("only %d of %d histories had a place for it", made, seeds)
+				t.Errorf("the mutation applied to only %d of %d histories, want at least a quarter", made, seeds)
 			}
 		})
 	}
@@ -157,11 +157,11 @@ func mustBreak(t *testing.T, h *history.History, ids []string, seed int) {
 	report := check.Check(h, check.DefaultParams())
 	got := violatedIn(report)
 	if !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(got, id) }) {
-		t.Fatalf("seed %d, log of %d entries: violated are %v, want one of %v\n%s", seed, len(h.Entries), got, ids, text(report))
+		t.Fatalf("seed %d, log of %d entries: the violated properties are %v, want one of %v\n%s", seed, len(h.Entries), got, ids, text(report))
 	}
 }
 
-// onOp changes the operation in the middle of those that fit.
+// onOp returns a mutation that changes one operation: the middle one of those for which fits is true.
 func onOp(fits func(*history.History, *history.Operation) bool, change func(*history.History, *history.Operation)) func(*history.History) bool {
 	return func(h *history.History) bool {
 		var all []int
@@ -216,7 +216,7 @@ func isLaterStale(h *history.History, o *history.Operation) bool {
 func isExpiry(e history.Entry) bool  { _, ok := e.Command.(lease.Expire); return ok }
 func isAcquire(e history.Entry) bool { _, ok := e.Command.(lease.Acquire); return ok }
 
-// grantsOf lists the fresh grants of a lease in the order of their answers.
+// grantsOf returns the acquires that created a grant of a lease, in the order of their responses.
 func grantsOf(h *history.History, name string) []*history.Operation {
 	var all []*history.Operation
 	for i := range h.Operations {
@@ -227,9 +227,9 @@ func grantsOf(h *history.History, name string) []*history.Operation {
 	return all
 }
 
-// apart finds two grants of one lease, the second asked for after the first was
-// answered.
-func apart(h *history.History) (first, second *history.Operation) {
+// sequentialGrants finds two grants of one lease to different holders, where the second was requested
+// after the first was acknowledged. It returns nil if there are none.
+func sequentialGrants(h *history.History) (first, second *history.Operation) {
 	for _, name := range simNames {
 		all := grantsOf(h, name)
 		for i := 1; i < len(all); i++ {
@@ -242,7 +242,7 @@ func apart(h *history.History) (first, second *history.Operation) {
 }
 
 func swapGrants(h *history.History) bool {
-	a, b := apart(h)
+	a, b := sequentialGrants(h)
 	if a == nil {
 		return false
 	}
@@ -250,8 +250,8 @@ func swapGrants(h *history.History) bool {
 	return true
 }
 
-// shiftBehind lets an operation be called after one that took effect later had
-// been answered.
+// shiftBehind moves a write to a time after the response to a renewal with a higher log index, so that
+// the log order contradicts real time.
 func shiftBehind(h *history.History) bool {
 	for i := range h.Operations {
 		o := &h.Operations[i]
@@ -268,7 +268,8 @@ func shiftBehind(h *history.History) bool {
 	return false
 }
 
-// renewLate moves the last renewal before an expiry close to it.
+// renewLate moves the last renewal of an expired grant to just before the expiry was observed, so that
+// the expiry appears early.
 func renewLate(h *history.History) bool {
 	for _, e := range h.Entries {
 		c, ok := e.Command.(lease.Expire)
@@ -292,8 +293,8 @@ func renewLate(h *history.History) bool {
 	return false
 }
 
-// grantEarly moves a grant that followed an expiry to where the one before it
-// still had its TTL.
+// grantEarly moves a grant that followed an expiry to a time at which the previous grant's TTL had not
+// ended.
 func grantEarly(h *history.History) bool {
 	for _, name := range simNames {
 		all := grantsOf(h, name)
@@ -316,7 +317,7 @@ func grantEarly(h *history.History) bool {
 }
 
 func readOld(h *history.History) bool {
-	first, second := apart(h)
+	first, second := sequentialGrants(h)
 	if first == nil {
 		return false
 	}
@@ -331,7 +332,7 @@ func readOld(h *history.History) bool {
 }
 
 func useDead(h *history.History) bool {
-	first, second := apart(h)
+	first, second := sequentialGrants(h)
 	if first == nil {
 		return false
 	}

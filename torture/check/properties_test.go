@@ -8,20 +8,19 @@ import (
 	"leasehold/torture/check"
 )
 
-// fabrication is a pair of histories: one breaks a property, the other is as close
-// to it as can be and keeps all. What the rules of package check find in a log
-// is not here, since no log that the real table replays breaks them.
+// fabrication describes a pair of histories. One violates a property, and the other is almost the same
+// but satisfies all properties. Violations that only a faulty lease table can produce are tested in
+// rules_test.go, because these histories are replayed by the real table.
 type fabrication struct {
-	property string
+	property string // ID of the violated property
 	name     string
-	says     string   // part of the sentence
-	also     []string // what else must break with it
+	says     string   // part of the expected description of the violation
+	also     []string // other properties that the broken history violates
 	story    func(s *story, broken bool)
 }
 
-// Each property is violated by a history made for it and by no other check than
-// those named, with a sentence that says what happened; and a history next to it
-// holds.
+// Each broken history violates exactly the listed properties, and the report describes the violation.
+// Its correct counterpart satisfies all properties.
 func TestCheck_FabricatedHistories_ViolateOneProperty(t *testing.T) {
 	for _, f := range slices.Concat(fabricatedOrder, fabricatedTimes, fabricatedAnswers, fabricatedSlots) {
 		t.Run(f.property+" "+f.name, func(t *testing.T) {
@@ -32,17 +31,17 @@ func TestCheck_FabricatedHistories_ViolateOneProperty(t *testing.T) {
 			slices.Sort(got)
 			slices.Sort(want)
 			if !slices.Equal(got, want) || report.Verdict != check.IsViolated {
-				t.Fatalf("violated are %v, want %v\n%s", got, want, text(report))
+				t.Fatalf("the violated properties are %v, want %v\n%s", got, want, text(report))
 			}
 			if said := report.Of(f.property).Violations[0].What; !strings.Contains(said, f.says) {
-				t.Errorf("it says %q, want %q in it", said, f.says)
+				t.Errorf("the violation is described as %q, want it to contain %q", said, f.says)
 			}
 
 			good := new(story)
 			f.story(good, false)
 			report = check.Check(&good.h, check.DefaultParams())
 			if report.Verdict != check.Holds || report.Of(f.property).Status != check.OK {
-				t.Errorf("the history next to it is found %s, and %s is %s\n%s", report.Verdict, f.property, report.Of(f.property).Status, text(report))
+				t.Errorf("the correct history has the verdict %s and %s is %s, want holds and ok\n%s", report.Verdict, f.property, report.Of(f.property).Status, text(report))
 			}
 		})
 	}

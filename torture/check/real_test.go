@@ -17,8 +17,8 @@ import (
 	"leasehold/torture/history"
 )
 
-// A real cluster that loses its leader twice, takes snapshots and installs one
-// keeps all properties that its history can speak of.
+// The history of a real cluster satisfies every property that can be checked on it. During the run,
+// the leader crashes twice, and the nodes take and install snapshots.
 func TestCheck_RealCluster_Holds(t *testing.T) {
 	seeds := uint64(3)
 	if testing.Short() {
@@ -38,7 +38,7 @@ func TestCheck_RealCluster_Holds(t *testing.T) {
 	}
 }
 
-// realClient calls nodes as their API does.
+// realClient calls the methods of cluster.Node directly, as the HTTP API does, and records the calls.
 type realClient struct {
 	c     *clustertest.Cluster
 	rec   *history.Recorder
@@ -86,7 +86,7 @@ func realRun(t *testing.T, seed uint64) *history.History {
 	return rec.History()
 }
 
-// collectors follow the log of each node that runs.
+// collectors returns a log collector for each node. A collector fails while its node is down.
 func collectors(c *clustertest.Cluster, rec *history.Recorder) map[string]*history.Collector {
 	all := make(map[string]*history.Collector)
 	for _, id := range []string{"n1", "n2", "n3"} {
@@ -107,7 +107,7 @@ func collectors(c *clustertest.Cluster, rec *history.Recorder) map[string]*histo
 	return all
 }
 
-// follow reads logs and samples nodes until the end.
+// follow collects the logs and samples the status of the running nodes until ctx is canceled.
 func follow(ctx context.Context, c *clustertest.Cluster, rec *history.Recorder, start time.Time) {
 	logs := collectors(c, rec)
 	for ctx.Err() == nil {
@@ -121,7 +121,7 @@ func follow(ctx context.Context, c *clustertest.Cluster, rec *history.Recorder, 
 				At: time.Since(start), Node: id, Term: st.Term, Role: string(st.Role), Applied: st.AppliedIndex, Snapshot: st.SnapshotIndex,
 				Marks: []history.Mark{{Index: st.AppliedIndex, Hash: history.Hash(st.StateHash)}},
 			})
-			_ = logs[id].Collect(ctx) // the next time is soon
+			_ = logs[id].Collect(ctx) // the next iteration retries
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
@@ -173,7 +173,7 @@ func (r *realClient) withoutLease(ctx context.Context, o history.Operation, toke
 		}
 	}
 	got := r.call(ctx, o)
-	for try := 0; got.Kind == history.Acquire && got.Outcome == history.Unknown && try < 3; try++ {
+	for attempt := 0; got.Kind == history.Acquire && got.Outcome == history.Unknown && attempt < 3; attempt++ {
 		time.Sleep(300 * time.Millisecond)
 		o.Token = 0
 		got = r.call(ctx, o)
@@ -183,20 +183,21 @@ func (r *realClient) withoutLease(ctx context.Context, o history.Operation, toke
 	}
 }
 
-// call asks one node after another until one does not send it on.
+// call sends an operation to a random running node, follows at most one redirect to the leader, and
+// records the result.
 func (r *realClient) call(ctx context.Context, o history.Operation) history.Operation {
 	o.Client, o.Call, o.Outcome = r.name, time.Since(r.start), history.Nothing
 	ids := r.c.Running()
 	r.rng.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
-	asked := ids[0]
-	n := r.c.Node(asked)
+	first := ids[0]
+	n := r.c.Node(first)
 	if n != nil {
-		err := r.ask(ctx, n, asked, &o)
+		err := r.send(ctx, n, first, &o)
 		if to, ok := errors.AsType[*cluster.NotLeader](err); ok && o.Outcome == history.Nothing {
 			for _, id := range ids {
 				if n := r.c.Node(id); n != nil && to.Leader.ID == id {
 					o.Redirects = 1
-					r.ask(ctx, n, id, &o)
+					r.send(ctx, n, id, &o)
 				}
 			}
 		}
@@ -206,8 +207,8 @@ func (r *realClient) call(ctx context.Context, o history.Operation) history.Oper
 	return o
 }
 
-// ask asks one node and fills in what it said.
-func (r *realClient) ask(ctx context.Context, n *cluster.Node, id string, o *history.Operation) error {
+// send sends an operation to one node and stores the response in o.
+func (r *realClient) send(ctx context.Context, n *cluster.Node, id string, o *history.Operation) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.Wait+2500*time.Millisecond)
 	defer cancel()
 	if o.Kind == history.Get || o.Kind == history.StaleGet {
@@ -255,7 +256,7 @@ func (r *realClient) ask(ctx context.Context, n *cluster.Node, id string, o *his
 func (r *realClient) read(ctx context.Context, n *cluster.Node, id string, o *history.Operation) error {
 	consistency := cluster.Linearizable
 	if o.Kind == history.StaleGet {
-		consistency, o.Session, o.Answer.Stale = cluster.Stale, fmt.Sprintf("%s to %s %p", r.name, id, n), true // a node that starts again is another connection
+		consistency, o.Session, o.Answer.Stale = cluster.Stale, fmt.Sprintf("%s to %s %p", r.name, id, n), true // a restarted node counts as a new connection
 	}
 	view, read, err := n.Lease(ctx, o.Name, consistency)
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"leasehold/torture/check"
 )
 
-// Histories that are right by construction are found right, whatever was lost,
-// repeated, waited for or left to run out; and every property was checked.
-func TestCheck_RightHistories_Hold(t *testing.T) {
+// The checker reports no violation in histories that are correct by construction, despite lost
+// messages, retries, waits and expiries. It must also have checked every property.
+func TestCheck_CorrectHistories_Hold(t *testing.T) {
 	seeds := 500
 	if testing.Short() || raceEnabled {
 		seeds = 60
@@ -36,7 +36,7 @@ func TestCheck_RightHistories_Hold(t *testing.T) {
 	}
 	for what, n := range map[string]int{"expiries": all.Expiries, "unknown outcomes": all.Unknown, "repeats": all.Repeated, "stale tokens": all.Stale, "terms": all.Terms} {
 		if n < seeds {
-			t.Errorf("only %d %s in %d runs", n, what, seeds)
+			t.Errorf("only %d %s in %d runs, want at least one per run on average", n, what, seeds)
 		}
 	}
 	t.Logf("%d runs: %d operations, %d expiries, %d unknown, %d repeated, %d stale", seeds, all.Operations, all.Expiries, all.Unknown, all.Repeated, all.Stale)

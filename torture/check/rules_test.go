@@ -9,8 +9,8 @@ import (
 	"leasehold/torture/history"
 )
 
-// forged are entries with results that the real table would not give. Each breaks
-// one rule; without its last step none does.
+// forged lists sequences of log entries with results that the real lease table would never produce. In
+// each sequence, the last step violates the named rule, and the earlier steps violate none.
 var forged = []struct {
 	rule, says string
 	steps      []step
@@ -156,31 +156,32 @@ func queued(index uint64, holder string) step {
 	return forge(index, lease.Acquire{Name: "a", Holder: holder, Wait: time.Second}, lease.Event{Kind: lease.KindQueued, Place: index, Holder: holder})
 }
 
-// handedOn is the release of a token that grants to the waiter at a place.
+// handedOn returns the release of token, which grants the lease to the waiter that was queued at index
+// place.
 func handedOn(index, token uint64, to string, place uint64) step {
 	return forge(index, lease.Release{Name: "a", Holder: "x", Token: token},
 		lease.Event{Kind: lease.KindReleased, Token: token, Holder: "x"},
 		lease.Event{Kind: lease.KindGranted, Token: index, Place: place, Holder: to})
 }
 
-// The rules find what a table with a rule missing would do, which its own replay
-// would do as well and so could not find.
+// The rules detect the results of a faulty lease table. Replaying the log cannot detect them, because
+// the replay uses the same table and would repeat its mistakes.
 func TestRules_ForgedResults_AreFound(t *testing.T) {
 	for _, f := range forged {
 		t.Run(f.rule+" "+f.says, func(t *testing.T) {
 			for id, found := range applyRules(&replay{steps: f.steps[:len(f.steps)-1]}) {
 				if found.found > 0 {
-					t.Errorf("%s is broken before the last step: %s", id, found.violations[0].What)
+					t.Errorf("%s is violated before the last step: %s", id, found.violations[0].What)
 				}
 			}
 			for id, found := range applyRules(&replay{steps: f.steps}) {
 				switch {
 				case id != f.rule && found.found > 0 && f.rule != "P12":
-					t.Errorf("%s is broken too: %s", id, found.violations[0].What)
+					t.Errorf("%s is violated too, want only the named rule: %s", id, found.violations[0].What)
 				case id == f.rule && found.found == 0:
-					t.Errorf("%s is not broken", id)
+					t.Errorf("no violation of %s was found", id)
 				case id == f.rule && !strings.Contains(found.violations[0].What, f.says):
-					t.Errorf("it says %q, want %q in it", found.violations[0].What, f.says)
+					t.Errorf("the violation is described as %q, want it to contain %q", found.violations[0].What, f.says)
 				}
 			}
 		})

@@ -10,7 +10,7 @@ import (
 	"leasehold/torture/history"
 )
 
-// Correct histories with slots hold, also if the log starts from a snapshot.
+// The checker accepts correct histories with slots, even if the log starts from a snapshot.
 func TestCheck_CorrectHistoriesWithSlots_Hold(t *testing.T) {
 	seeds, admits := uint64(200), 0
 	if testing.Short() || raceEnabled {
@@ -34,7 +34,7 @@ func TestCheck_CorrectHistoriesWithSlots_Hold(t *testing.T) {
 		}
 	}
 	if admits == 0 {
-		t.Error("no history has an admit")
+		t.Error("no history contains an Admit entry")
 	}
 }
 
@@ -45,7 +45,7 @@ func acquireSlot(slot int, holder string, token, generation, index uint64) histo
 	return o
 }
 
-// either returns the value for a broken or for a correct history.
+// either returns wrong for a broken history and right for a correct one.
 func either[T any](broken bool, wrong, right T) T {
 	if broken {
 		return wrong

@@ -13,11 +13,11 @@ import (
 	"leasehold/torture/history"
 )
 
-// needLog are the properties that say nothing without a log.
+// needLog lists the properties that cannot be checked without a log.
 var needLog = []string{"P5", "P7", "P12", "P13", "P14", "P17", "P18", "P21", "P22"}
 
-// Without a log, as of a peer that has none, the properties that need it are not
-// checked, and that is not called ok.
+// A history may have no log, for example if it comes from another system. The properties that need the
+// log are then reported as not checked, rather than as ok.
 func TestCheck_WithoutLog_IsNotChecked(t *testing.T) {
 	for seed := range uint64(20) {
 		h := simulate(seed)
@@ -28,10 +28,10 @@ func TestCheck_WithoutLog_IsNotChecked(t *testing.T) {
 		}
 		for _, res := range report.Results {
 			if got, want := res.Status == check.NotChecked, slices.Contains(needLog, res.ID); got != want {
-				t.Errorf("%s is %s", res.ID, res.Status)
+				t.Errorf("%s is %s, want \"not checked\" exactly for the properties that need a log", res.ID, res.Status)
 			}
 			if res.Status == check.NotChecked && res.Note != "the history has no log" {
-				t.Errorf("%s is not checked: %q", res.ID, res.Note)
+				t.Errorf("%s is not checked, with the note %q, want the missing log as the reason", res.ID, res.Note)
 			}
 		}
 	}
@@ -45,19 +45,19 @@ func TestCheck_RequiredProperty_NotChecked_IsInconclusive(t *testing.T) {
 	p.Require = []string{"P14"}
 	report := check.Check(h, p)
 	if report.Verdict != check.IsInconclusive || !slices.Equal(report.Missing, []string{"P14 was not checked: the history has no log"}) {
-		t.Errorf("%v, missing %q", report.Verdict, report.Missing)
+		t.Errorf("the verdict is %v with the missing items %q, want inconclusive because P14 was not checked", report.Verdict, report.Missing)
 	}
 }
 
-// Grants without tokens, or clients that the history does not know, are no
-// violation; what cannot be said then is not checked.
-func TestCheck_LessKnown_IsNotChecked(t *testing.T) {
+// Grants without tokens, and clients whose calls are not in the history, are not violations. P5b needs
+// this information, so it is reported as not checked.
+func TestCheck_IncompleteInformation_IsNotChecked(t *testing.T) {
 	s := new(story)
 	s.op(0, 10*ms, acquire("a", "x", 0, 0))
 	s.op(20*ms, 30*ms, acquire("b", "y", 0, 0))
 	report := check.Check(&s.h, check.DefaultParams())
 	if res := report.Of("P5b"); report.Verdict != check.Holds || res.Status != check.NotChecked || res.Note != "there are grants without a token" {
-		t.Errorf("%s", text(report))
+		t.Errorf("grants without tokens: want the verdict holds and P5b not checked, got:\n%s", text(report))
 	}
 	h := simulate(1)
 	h.Operations = slices.DeleteFunc(h.Operations, func(o history.Operation) bool { return o.Client == "c1" })
@@ -65,27 +65,27 @@ func TestCheck_LessKnown_IsNotChecked(t *testing.T) {
 	p.Others = true
 	report = check.Check(h, p)
 	if res := report.Of("P5b"); report.Verdict != check.Holds || res.Status != check.NotChecked {
-		t.Errorf("%s", text(report))
+		t.Errorf("unrecorded client: want the verdict holds and P5b not checked, got:\n%s", text(report))
 	}
 }
 
-// A log of which entries are missing is not taken for a whole one.
+// A log with missing entries is not treated as complete.
 func TestCheck_LogWithGap_IsNotChecked(t *testing.T) {
 	h := simulate(1)
 	h.Entries = slices.Delete(h.Entries, 20, 22)
 	res := check.Check(h, check.DefaultParams())
 	if got := res.Of("P14"); got.Status != check.NotChecked || got.Note != "entries before index 23 of the log were not read in time" {
-		t.Errorf("%s, %q", got.Status, got.Note)
+		t.Errorf("with a gap in the log, P14 is %s (%q), want not checked because of the gap", got.Status, got.Note)
 	}
 	h = simulate(1)
 	h.Entries = h.Entries[20:]
 	res = check.Check(h, check.DefaultParams())
 	if got := res.Of("P5"); got.Status != check.NotChecked || got.Note != "the log after index 0 was not read in time" {
-		t.Errorf("%s, %q", got.Status, got.Note)
+		t.Errorf("without the beginning of the log, P5 is %s (%q), want not checked because of the missing entries", got.Status, got.Note)
 	}
 }
 
-// A log whose beginning was cut off is replayed from a snapshot.
+// A log whose first entries were compacted is replayed from a snapshot.
 func TestCheck_LogFromSnapshot_Holds(t *testing.T) {
 	seeds := uint64(60)
 	if testing.Short() {
@@ -98,7 +98,7 @@ func TestCheck_LogFromSnapshot_Holds(t *testing.T) {
 		}
 		h := w.run(6, 150)
 		if w.start == nil {
-			continue // that entry was Raft's own
+			continue // entry 60 was a no-op, so no snapshot was taken
 		}
 		h.Start, h.Entries = w.start, h.Entries[40:]
 		p := check.DefaultParams()
@@ -112,55 +112,55 @@ func TestCheck_LogFromSnapshot_Holds(t *testing.T) {
 			}
 		}
 		if report := check.Check(h, p); report.Of("P13").Status != check.Violated {
-			t.Fatalf("seed %d: other states are not found\n%s", seed, text(report))
+			t.Fatalf("seed %d: altered state hashes did not violate P13\n%s", seed, text(report))
 		}
 	}
 }
 
-// A search for an order that takes too long decides nothing, and says so.
+// If the search for a linearization times out, the verdict is inconclusive, and the report says why.
 func TestCheck_SearchTimeout_IsInconclusive(t *testing.T) {
 	p := check.DefaultParams()
 	p.LinearizeTimeout = time.Nanosecond
 	report := check.Check(simulate(1), p)
 	if report.Verdict != check.IsInconclusive || report.Of("P5").Status != check.Inconclusive || report.Of("P5b").Status != check.Inconclusive {
-		t.Errorf("%s", text(report))
+		t.Errorf("want the verdict, P5 and P5b to be inconclusive, got:\n%s", text(report))
 	}
 	if note := report.Of("P5").Note; note != "not decided within 1ns" {
-		t.Errorf("it says %q", note)
+		t.Errorf("the note of P5 is %q, want it to name the timeout", note)
 	}
 }
 
-// Answers beyond the part of the log that was read are no violation in a run that
-// was cut short, and not ok either.
+// If a run was cut short, some responses refer to entries that were never collected. That is not a
+// violation, but it makes the verdict inconclusive.
 func TestCheck_RunCutShort_IsInconclusive(t *testing.T) {
 	h := simulate(1)
 	h.Entries, h.End = h.Entries[:len(h.Entries)-30], nil
 	report := check.Check(h, check.DefaultParams())
 	if report.Verdict != check.IsInconclusive || report.Of("P14").Status != check.Inconclusive {
-		t.Errorf("%s", text(report))
+		t.Errorf("want the verdict and P14 to be inconclusive, got:\n%s", text(report))
 	}
 }
 
-// A run that was too gentle is inconclusive and says what was missing; one
-// violation is enough for a verdict all the same.
-func TestCheck_Need(t *testing.T) {
+// A run with too little evidence of stress is inconclusive, and the report lists what is missing. A
+// violation still takes precedence over missing evidence.
+func TestCheck_TooLittleEvidence_IsInconclusive(t *testing.T) {
 	h := simulate(1)
 	p := check.DefaultParams()
 	p.Need = check.Need{Expiries: 5, Terms: 1, Dropped: 1, Redirects: 1, ExpiriesPerMin: 60}
 	report := check.Check(h, p)
 	want := []string{"messages held back by link faults: 0, at least 1 required", "redirects: 0, at least 1 required"}
 	if report.Verdict != check.IsInconclusive || !slices.Equal(report.Missing, want) {
-		t.Errorf("%v, missing %q", report.Verdict, report.Missing)
+		t.Errorf("the verdict is %v with the missing items %q, want inconclusive with %q", report.Verdict, report.Missing, want)
 	}
 	h.Operations[3].Redirects = 2
 	if report := check.Check(h, p); report.Verdict != check.IsViolated || int(report.Verdict) != 1 {
-		t.Errorf("%v", report.Verdict)
+		t.Errorf("with a violation, the verdict is %v, want violated (exit code 1)", report.Verdict)
 	}
 }
 
-// On a machine that kept the cluster waiting, to be late decides nothing. What is wrong
-// at any speed is as wrong as ever.
-func TestCheck_Starved(t *testing.T) {
+// On an overloaded machine, a late response makes the verdict inconclusive. Violations that do not
+// depend on speed are still reported.
+func TestCheck_StarvedMachine_ExcusesOnlyLateness(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		outcome history.Outcome
@@ -185,8 +185,8 @@ func TestCheck_Starved(t *testing.T) {
 	}
 }
 
-// Overlapping beliefs are added up over all leases; one client after another is
-// no overlap.
+// BeliefOverlap is the time in which two clients believed that they held the same lease, summed over
+// all leases. A belief that begins when another ends does not overlap it.
 func TestEvidence_BeliefOverlap(t *testing.T) {
 	s := time.Second
 	h := &history.History{Beliefs: []history.Belief{
@@ -194,16 +194,16 @@ func TestEvidence_BeliefOverlap(t *testing.T) {
 		{Client: "y", Name: "a", Token: 2, From: 4 * s, To: 8 * s},
 		{Client: "z", Name: "a", Token: 3, From: 8 * s, To: 9 * s},
 		{Client: "x", Name: "b", Token: 4, From: 0, To: 9 * s},
-		{Client: "x", Name: "b", Token: 4, From: 0, To: 8 * s, Said: true}, // the same once more
+		{Client: "x", Name: "b", Token: 4, From: 0, To: 8 * s, Said: true}, // the same client and grant, so not an overlap
 		{Client: "y", Name: "b", Token: 5, From: 1 * s, To: 2 * s},
 	}}
 	if got := check.Check(h, check.DefaultParams()).Evidence.BeliefOverlap; got != 2*s {
-		t.Errorf("%v, want 2s", got)
+		t.Errorf("BeliefOverlap = %v, want 2s", got)
 	}
 }
 
-// Updates that writers without a token have lost are counted, and are no
-// violation: nothing else was promised.
+// Updates that are lost between writers without a token are counted as evidence. They are not a
+// violation, because only fenced writes are protected.
 func TestEvidence_LostUpdates(t *testing.T) {
 	s := new(story)
 	for i, client := range []string{"x", "y"} {
@@ -213,25 +213,25 @@ func TestEvidence_LostUpdates(t *testing.T) {
 	}
 	report := check.Check(&s.h, check.DefaultParams())
 	if report.Verdict != check.Holds || report.Evidence.LostUpdates != 1 {
-		t.Errorf("%v, %d lost", report.Verdict, report.Evidence.LostUpdates)
+		t.Errorf("the verdict is %v with %d lost updates, want holds with 1", report.Verdict, report.Evidence.LostUpdates)
 	}
 }
 
-// A report can be read by people and by programs, and its picture is a page.
-func TestReport_Forms(t *testing.T) {
+// A report can be written as text and as JSON, and Visualize draws the history of a lease as HTML.
+func TestReport_AsTextJSONAndHTML(t *testing.T) {
 	h := simulate(1)
 	h.Operations[3].Redirects = 2
 	report := check.Check(h, check.DefaultParams())
 	lines := strings.Split(text(report), "\n")
 	if lines[0] != "verdict: violated" || !strings.Contains(text(report), "was redirected 2 times") {
-		t.Errorf("%s", text(report))
+		t.Errorf("want the text report to start with the verdict and describe the violation, got:\n%s", text(report))
 	}
 	data, err := json.Marshal(report)
 	if err != nil || !bytes.Contains(data, []byte(`"verdict":"violated"`)) || !bytes.Contains(data, []byte(`"id":"P14"`)) {
-		t.Errorf("%v: %s", err, data)
+		t.Errorf("Marshal returned %s, %v, want JSON with the verdict and P14", data, err)
 	}
 	var page bytes.Buffer
 	if err := check.Visualize(h, check.DefaultParams(), "a", &page); err != nil || !strings.Contains(page.String(), "grants token") {
-		t.Errorf("%v: %d bytes", err, page.Len())
+		t.Errorf("Visualize returned %v and wrote %d bytes, want a page that shows the grants", err, page.Len())
 	}
 }

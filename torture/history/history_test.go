@@ -22,7 +22,7 @@ import (
 	"leasehold/torture/history"
 )
 
-// commands are one of each kind that a log can hold, with every field set.
+// commands contains every kind of log command, with and without optional fields.
 var commands = []lease.Command{
 	lease.Lead{Node: "n1", Address: "127.0.0.1:8001", ClusterID: "c"},
 	lease.Acquire{Name: "a", Holder: "x", RequestID: "r", TTL: time.Second, Wait: 2 * time.Second, LockDelay: 3 * time.Second, Value: "v", Reclaim: true},
@@ -50,8 +50,8 @@ func entries() []history.Entry {
 	return all
 }
 
-// What GET /v1/log shows of an entry is enough to have the entry back, so that a
-// log read over HTTP can be replayed to the same state.
+// The response of GET /v1/log contains enough to reconstruct each entry, so a log that is read over
+// HTTP can be replayed to the same state.
 func TestFromWire_IsInverseOfTheAPI(t *testing.T) {
 	var page cluster.LogPage
 	for _, e := range entries() {
@@ -67,8 +67,8 @@ func TestFromWire_IsInverseOfTheAPI(t *testing.T) {
 	}
 }
 
-// all is a history with every kind of record.
-func all() []history.Record {
+// allRecords returns records of every kind.
+func allRecords() []history.Record {
 	records := []history.Record{
 		history.Run{Title: "t", Seed: 7, Version: "v", Command: "c"},
 		history.Operation{ID: 1, Client: "c", Kind: history.Acquire, Name: "a", Holder: "x", RequestID: "r", TTL: time.Second, Call: 5, Return: 9, Outcome: history.OK, Answer: history.Answer{Token: 3, Index: 3, RemainingMillis: new(int64(0))}},
@@ -88,11 +88,11 @@ func all() []history.Record {
 	return records
 }
 
-// What was recorded is read back as it was.
+// Read returns the same history that the Recorder wrote.
 func TestRecorder_Read_RoundTrip(t *testing.T) {
 	var file bytes.Buffer
 	rec := history.NewRecorder(&file)
-	for _, r := range all() {
+	for _, r := range allRecords() {
 		rec.Add(r)
 	}
 	got, err := history.Read(&file)
@@ -100,16 +100,16 @@ func TestRecorder_Read_RoundTrip(t *testing.T) {
 		t.Errorf("%v, %v\ngot  %+v\nwant %+v", err, rec.Err(), got, rec.History())
 	}
 	if len(got.Operations) != 2 || got.Operations[1].ID != 2 || got.End == nil || len(got.Entries) != len(entries()) {
-		t.Errorf("it is not all there: %+v", got)
+		t.Errorf("some records are missing from the history that was read: %+v", got)
 	}
 }
 
-// A run that was killed leaves a history that can be read, wherever its last line
-// was cut off; nothing else that is wrong passes, and the error names the line.
+// If a run is killed, the last line of its history may be cut off at any byte, and Read accepts such a
+// file. Read rejects any other damage with an error that names the line.
 func TestRead_DamagedFile(t *testing.T) {
 	var file bytes.Buffer
 	rec := history.NewRecorder(&file)
-	for _, r := range all()[:3] {
+	for _, r := range allRecords()[:3] {
 		rec.Add(r)
 	}
 	whole := file.String()
@@ -117,12 +117,12 @@ func TestRead_DamagedFile(t *testing.T) {
 	for end := last; end < len(whole); end++ {
 		h, err := history.Read(strings.NewReader(whole[:end]))
 		if err != nil || len(h.Operations) != 1 || h.Torn != (end > last) {
-			t.Fatalf("cut at %d: %v, %+v", end, err, h)
+			t.Fatalf("file cut at byte %d: Read returned %+v, %v, want one operation, and Torn set if a partial line remains", end, h, err)
 		}
 	}
 	for _, bad := range []string{"{}\n", "\n", "x\n", `{"operation":{"colour":"red"}}` + "\n", `{"entry":{"index":3,"command":"AAAA"}}` + "\n"} {
 		if _, err := history.Read(strings.NewReader(whole + bad)); err == nil || !strings.HasPrefix(err.Error(), "line 4: ") {
-			t.Errorf("%q: %v", bad, err)
+			t.Errorf("with the line %q appended, Read returned %v, want an error for line 4", bad, err)
 		}
 	}
 }
@@ -136,14 +136,14 @@ type lineWriter struct {
 func (w *lineWriter) Write(p []byte) (int, error) {
 	var l map[string]json.RawMessage
 	if err := json.Unmarshal(p, &l); err != nil || p[len(p)-1] != '\n' || len(l) != 1 {
-		w.t.Errorf("not a line: %q", p)
+		w.t.Errorf("Write received %q, want exactly one record on one line", p)
 	}
 	w.lines++
 	return len(p), nil
 }
 
-// Clients may record at the same time: each record is one write of one line, and
-// each operation has its own id.
+// Clients may record concurrently. Each record is written as one line in a single Write, and each
+// operation gets a unique ID.
 func TestRecorder_Concurrent(t *testing.T) {
 	w := &lineWriter{t: t}
 	rec := history.NewRecorder(w)
@@ -162,7 +162,7 @@ func TestRecorder_Concurrent(t *testing.T) {
 		ids[o.ID] = true
 	}
 	if w.lines != 800 || len(ids) != 800 {
-		t.Errorf("%d lines, %d ids", w.lines, len(ids))
+		t.Errorf("got %d lines and %d distinct IDs, want 800 of each", w.lines, len(ids))
 	}
 }
 
@@ -170,34 +170,34 @@ type brokenWriter struct{}
 
 func (brokenWriter) Write([]byte) (int, error) { return 0, errors.New("disk full") }
 
-// An error of the file is kept, and what is in memory goes on.
+// After a write error, Err reports the error and the Recorder continues to record in memory.
 func TestRecorder_FileFails(t *testing.T) {
 	rec := history.NewRecorder(brokenWriter{})
 	rec.Add(history.End{})
 	rec.Add(history.Operation{})
 	if rec.Err() == nil || rec.Err().Error() != "disk full" || len(rec.History().Operations) != 1 {
-		t.Errorf("%v, %+v", rec.Err(), rec.History())
+		t.Errorf("Err = %v and History = %+v, want \"disk full\" and one operation", rec.Err(), rec.History())
 	}
 }
 
-// Entries of several nodes are one log, if they agree and nothing is missing.
+// Merge combines the entries of several nodes into one log, and reports conflicts and gaps.
 func TestHistory_Merge(t *testing.T) {
 	e := entries()
 	h := &history.History{Entries: append(append([]history.Entry{}, e[2:6]...), e[:4]...)}
 	log := h.Merge()
 	if len(log.Entries) != 6 || log.Entries[0].Index != 1 || len(log.Gaps) != 0 || len(log.Conflicts) != 0 {
-		t.Errorf("%+v", log)
+		t.Errorf("Merge = %+v, want entries 1 to 6 without gaps or conflicts", log)
 	}
 	other := e[3]
 	other.Node, other.At = "n2", 1
 	h.Entries = append(h.Entries, other, e[8])
 	log = h.Merge()
 	if len(log.Conflicts) != 1 || log.Conflicts[0][1].Node != "n2" || len(log.Gaps) != 1 || log.Gaps[0] != e[8].Index {
-		t.Errorf("%+v", log)
+		t.Errorf("Merge = %+v, want one conflict with n2 and one gap", log)
 	}
 }
 
-// node is the log of a node, as far as the test lets it be seen.
+// node is a fake node that serves its log from index first, in pages of at most three entries.
 type node struct {
 	first, applied uint64
 	entries        []history.Entry
@@ -213,8 +213,8 @@ func (n *node) fetch(_ context.Context, from uint64, limit int) (history.Page, e
 	return p, nil
 }
 
-// A collector takes each committed entry once and none that is not committed,
-// and counts those that were cut off before it came.
+// A Collector records each committed entry exactly once and skips uncommitted entries. It counts the
+// entries that were compacted before it could read them.
 func TestCollector_Collect(t *testing.T) {
 	n := &node{first: 1, applied: 4, entries: entries()}
 	rec := history.NewRecorder(nil)
@@ -222,7 +222,7 @@ func TestCollector_Collect(t *testing.T) {
 	collect := func(want int, lost uint64) {
 		t.Helper()
 		if err := c.Collect(t.Context()); err != nil || len(rec.History().Entries) != want || c.Lost != lost {
-			t.Errorf("%v, %d entries, %d lost, want %d and %d", err, len(rec.History().Entries), c.Lost, want, lost)
+			t.Errorf("Collect returned %v, with %d entries recorded and %d lost, want %d and %d", err, len(rec.History().Entries), c.Lost, want, lost)
 		}
 	}
 	collect(4, 0)
@@ -231,18 +231,18 @@ func TestCollector_Collect(t *testing.T) {
 	collect(5, 0)
 	n.first, n.applied = 9, 12
 	collect(9, 3)
-	n.first, n.applied = 15, 14 // a snapshot holds it all
+	n.first, n.applied = 15, 14 // a snapshot covers all applied entries
 	collect(9, 5)
 	n.applied = 16
 	collect(11, 5)
 	if h := rec.History(); h.Entries[10].Index != 16 || h.Merge().Gaps[0] != 9 {
-		t.Errorf("%+v", h.Entries)
+		t.Errorf("collected %+v, want entries up to index 16 and a first gap before index 9", h.Entries)
 	}
 }
 
-// Over HTTP the state is asked for before the log, so that no entry is taken for
-// committed which was replaced in between.
-func TestOverHTTP_AsksForTheStateFirst(t *testing.T) {
+// OverHTTP requests the applied index before the log. In the opposite order, an uncommitted entry
+// could be replaced between the two requests and then be mistaken for a committed one.
+func TestOverHTTP_RequestsTheStatusBeforeTheLog(t *testing.T) {
 	var paths []string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		paths = append(paths, r.URL.String())
@@ -258,18 +258,19 @@ func TestOverHTTP_AsksForTheStateFirst(t *testing.T) {
 	rec := history.NewRecorder(nil)
 	c := &history.Collector{Node: "n1", Fetch: history.OverHTTP(server.Client(), server.URL), To: rec}
 	if err := c.Collect(t.Context()); err != nil || len(rec.History().Entries) != 2 {
-		t.Errorf("%v, %+v", err, rec.History().Entries)
+		t.Errorf("Collect returned %v and recorded %+v, want the 2 applied entries", err, rec.History().Entries)
 	}
 	if want := []string{"/v1/status", "/v1/log?from=1&limit=1000"}; !reflect.DeepEqual(paths, want) {
-		t.Errorf("asked for %q, want %q", paths, want)
+		t.Errorf("the requested paths are %q, want %q", paths, want)
 	}
 	server.Close()
 	if err := c.Collect(t.Context()); err == nil {
-		t.Error("no error from a server that is gone")
+		t.Error("Collect succeeded after the server was closed")
 	}
 }
 
-// A fault disturbs from its beginning to its end, those of clients not at all.
+// A fault of a node disturbs the cluster from its start to its end, inclusive. Faults of clients do
+// not count as disturbances.
 func TestHistory_Faults(t *testing.T) {
 	h := &history.History{Faults: []history.Fault{{From: 10, To: 20}, {From: 15, To: 18}, {From: 50, To: 90, Client: "c"}}}
 	for _, c := range []struct {
@@ -278,10 +279,10 @@ func TestHistory_Faults(t *testing.T) {
 		last      time.Duration
 	}{{0, 9, false, 0}, {0, 10, true, 20}, {20, 30, true, 20}, {21, 99, false, 20}} {
 		if got := h.Disturbed(c.from, c.to); got != c.disturbed {
-			t.Errorf("[%d, %d]: %t", c.from, c.to, got)
+			t.Errorf("Disturbed(%d, %d) = %t, want %t", c.from, c.to, got, c.disturbed)
 		}
 		if got := h.LastFault(c.to); got != c.last {
-			t.Errorf("the last fault by %d ends at %d, want %d", c.to, got, c.last)
+			t.Errorf("LastFault(%d) = %d, want %d", c.to, got, c.last)
 		}
 	}
 }

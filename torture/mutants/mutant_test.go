@@ -60,7 +60,7 @@ func TestMutants_ApplyAndCompile(t *testing.T) {
 	}
 }
 
-// Each mutant is caught by the property that it breaks.
+// Each mutant, a deliberately injected bug, is detected as a violation of the property that it names.
 func TestMutants_AreCaught(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and runs a simulation for each mutant")

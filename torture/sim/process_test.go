@@ -13,9 +13,9 @@ import (
 	"leasehold/torture/internal/oracle"
 )
 
-// A process that crashes at a write leaves all of it or nothing, and writes nothing after
-// it. The next process finds what it left.
-func TestProcess_DiesOverAWrite(t *testing.T) {
+// If a process crashes during a write, the disk has either the whole write or none of it, and all
+// later writes fail. The next process finds the log as the crash left it.
+func TestProcess_CrashDuringAWrite(t *testing.T) {
 	for _, test := range []struct {
 		at   moment
 		left uint64
@@ -27,16 +27,16 @@ func TestProcess_DiesOverAWrite(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			death := &crashPoint{moment: test.at}
-			death.skip.Store(2)
-			p.crashPoint.Store(death)
+			crash := &crashPoint{moment: test.at}
+			crash.skip.Store(2)
+			p.crashPoint.Store(crash)
 			for i := uint64(1); i <= 5; i++ {
 				if err := s.Log.StoreLog(&raft.Log{Index: i, Term: 1}); errors.Is(err, errDead) != (i > 2) {
-					t.Errorf("entry %d: %v", i, err)
+					t.Errorf("StoreLog of entry %d returned %v, want errDead from entry 3 on", i, err)
 				}
 			}
 			if err := s.Save(cluster.Identity{ID: "n1"}); !errors.Is(err, errDead) || disk.Identity().ID != "" || cuts != 1 {
-				t.Errorf("a dead process writes its identity: %v, and was cut off %d times", err, cuts)
+				t.Errorf("after the crash, Save returned %v and the process was disconnected %d times; want errDead, no saved identity and 1", err, cuts)
 			}
 			disk.Release()
 			s, err = disk.Open()
@@ -50,8 +50,8 @@ func TestProcess_DiesOverAWrite(t *testing.T) {
 	}
 }
 
-// Who reads the last of the entries that are being thrown away begins before they are gone
-// and reads when they are.
+// The simulated disk provokes a race between reads and a truncation: a read of the last entry that is
+// being deleted waits until the deletion has finished, and then fails.
 func TestProcess_ReadsWhileTruncating(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProcess(1, hooks{faultsAllowed: func() bool { return false }})
@@ -75,7 +75,7 @@ func TestProcess_ReadsWhileTruncating(t *testing.T) {
 		}{{2, nil, false}, {3, raft.ErrLogNotFound, true}, {4, nil, true}} {
 			err := s.Log.GetLog(read.index, new(raft.Log))
 			if waits := time.Since(begun) > 0; !errors.Is(err, read.want) || waits != read.waits {
-				t.Errorf("entry %d: %v after %v", read.index, err, time.Since(begun))
+				t.Errorf("GetLog(%d) returned %v after %v, want %v (delayed: %v)", read.index, err, time.Since(begun), read.want, read.waits)
 			}
 		}
 		if err := <-deleted; err != nil {

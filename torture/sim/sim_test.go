@@ -18,15 +18,15 @@ import (
 )
 
 var (
-	seeds    = flag.Int("seeds", 0, "number of seeds to simulate, starting at -seed; if neither is set, as many as fit into -for")
-	lasting  = flag.Duration("for", 20*time.Second, "start no further seed after this time, unless -seeds or -seed is set")
-	seed     = flag.Uint64("seed", 0, "the seed to simulate, or the first seed if -seeds is set")
-	minutes  = flag.Int("minutes", 0, "virtual minutes of each simulation; 0 means 5, or 1 if neither -seeds nor -seed is given")
-	withThem = flag.Bool("faults", true, "inject faults")
-	slots    = flag.Bool("slots", true, "add clients that request slots")
-	schedule = flag.String("schedule", "", "use the schedule in this `FILE` instead of generating one from the seed")
-	shrink   = flag.Duration("shrink", 2*time.Minute, "time limit for finding a smaller schedule that still fails")
-	out      = flag.String("out", "", "save the files of failed runs in this `DIRECTORY`; if empty, a new one is created")
+	seeds      = flag.Int("seeds", 0, "number of seeds to simulate, starting at -seed; if neither is set, as many as fit into -for")
+	lasting    = flag.Duration("for", 20*time.Second, "start no further seed after this time, unless -seeds or -seed is set")
+	seed       = flag.Uint64("seed", 0, "the seed to simulate, or the first seed if -seeds is set")
+	minutes    = flag.Int("minutes", 0, "virtual minutes of each simulation; 0 means 5, or 1 if neither -seeds nor -seed is given")
+	withFaults = flag.Bool("faults", true, "inject faults")
+	slots      = flag.Bool("slots", true, "add clients that request slots")
+	schedule   = flag.String("schedule", "", "use the schedule in this `FILE` instead of generating one from the seed")
+	shrink     = flag.Duration("shrink", 2*time.Minute, "time limit for finding a smaller schedule that still fails")
+	out        = flag.String("out", "", "save the files of failed runs in this `DIRECTORY`; if empty, a new one is created")
 )
 
 // TestSim runs one simulation for each seed. It checks that a cluster keeps its guarantees under many
@@ -45,7 +45,7 @@ func TestSim(t *testing.T) {
 			*minutes = 1
 		}
 	}
-	a := &all{t: t, begun: time.Now(), planned: *seeds}
+	a := &totals{t: t, begun: time.Now(), planned: *seeds}
 	for a.done < least || bounded && time.Since(a.begun) < *lasting {
 		s := first + uint64(a.done)
 		t.Run(fmt.Sprintf("seed=%d", s), func(t *testing.T) { a.simulate(t, configOf(t, s, time.Duration(*minutes)*time.Minute)) })
@@ -68,7 +68,7 @@ func configOf(t *testing.T, seed uint64, duration time.Duration) Config {
 		if c.Schedule, err = faults.ReadSchedule(file); err != nil {
 			t.Fatalf("%s: %v", *schedule, err)
 		}
-	case *withThem:
+	case *withFaults:
 		c.Schedule = Generate(seed, NodeIDs(c.Nodes), c.Duration)
 	}
 	return c
@@ -81,18 +81,18 @@ func runSeeded(t *testing.T, c Config) (o Outcome, choices uint64) {
 	return o, choices
 }
 
-// all adds up the results of all seeds.
-type all struct {
+// totals adds up the results of all seeds.
+type totals struct {
 	t       *testing.T
 	begun   time.Time
-	planned int // seeds
+	planned int // number of seeds that -seeds requests
 	done    int
 	sum     check.Evidence
 	admits  int // entries that admit a waiter to a slot
 }
 
-// simulate simulates one seed.
-func (a *all) simulate(t *testing.T, c Config) {
+// simulate runs and checks the simulation of one seed.
+func (a *totals) simulate(t *testing.T, c Config) {
 	begun := time.Now()
 	o, _ := runSeeded(t, c)
 	ran := time.Since(begun)
@@ -115,7 +115,7 @@ func (a *all) simulate(t *testing.T, c Config) {
 	}
 }
 
-func (a *all) add(e check.Evidence) {
+func (a *totals) add(e check.Evidence) {
 	a.sum.Operations += e.Operations
 	a.sum.Installed += e.Installed
 	a.sum.Snapshots += e.Snapshots
@@ -127,9 +127,9 @@ func (a *all) add(e check.Evidence) {
 	}
 }
 
-// judge checks for evidence that a single seed may lack, but not all seeds together.
-func (a *all) judge() {
-	if a.done > 1 && *withThem && a.sum.Installed == 0 {
+// judge requires the kinds of evidence that a single seed may lack, but that must occur in some seed.
+func (a *totals) judge() {
+	if a.done > 1 && *withFaults && a.sum.Installed == 0 {
 		a.t.Errorf("inconclusive: in %d simulations no snapshot was installed from a leader", a.done)
 	}
 	if a.done > 1 && *slots && a.admits == 0 {
@@ -139,7 +139,7 @@ func (a *all) judge() {
 }
 
 // keep saves the files of a failed run, and looks for a smaller schedule that fails too.
-func (a *all) keep(t *testing.T, o Outcome, v Verdict) {
+func (a *totals) keep(t *testing.T, o Outcome, v Verdict) {
 	dir := *out
 	if dir == "" {
 		var err error
@@ -179,7 +179,7 @@ func howToReplay(c Config, file string) string {
 			file = path
 		}
 		args += " -schedule " + file
-	} else if !*withThem {
+	} else if !*withFaults {
 		args += " -faults=false"
 	}
 	if !c.Slots {

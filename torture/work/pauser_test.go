@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// While a worker is paused nothing comes and nothing goes; what was under way
-// arrives after it. A pause within another ends with the longer one.
-func TestPauser(t *testing.T) {
+// While a worker is paused, its reads, writes and dials block, and they complete when it resumes.
+// Overlapping pauses last until the last of them has ended.
+func TestPauser_BlocksConnectionsUntilResumed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPauser(new(atomic.Uint64))
 		near, far := net.Pipe()
@@ -31,7 +31,7 @@ func TestPauser(t *testing.T) {
 		buffer := make([]byte, 8)
 		n, err := c.Read(buffer)
 		if took := time.Since(begun); string(buffer[:n]) != "in" || err != nil || took != 3*time.Second {
-			t.Errorf("read %q, %v after %v", buffer[:n], err, took)
+			t.Errorf("Read returned %q, %v after %v, want \"in\" after 3s", buffer[:n], err, took)
 		}
 		p.pause()
 		time.AfterFunc(time.Second, p.resume)
@@ -42,12 +42,12 @@ func TestPauser(t *testing.T) {
 		}()
 		n, err = far.Read(buffer)
 		if took := time.Since(begun); string(buffer[:n]) != "out" || err != nil || took != 4*time.Second || <-written != nil {
-			t.Errorf("%q arrived, %v after %v", buffer[:n], err, took)
+			t.Errorf("the peer read %q, %v after %v, want \"out\" after 4s", buffer[:n], err, took)
 		}
 		p.pause()
 		time.AfterFunc(time.Second, p.resume)
 		if _, err := dial(t.Context(), "tcp", "n1:8000"); err != nil || time.Since(begun) != 5*time.Second {
-			t.Errorf("dialled after %v, %v", time.Since(begun), err)
+			t.Errorf("the dial returned after %v with the error %v, want success after 5s", time.Since(begun), err)
 		}
 	})
 }

@@ -12,12 +12,12 @@ import (
 	"leasehold/torture/history"
 )
 
-// server answers every request in the same way.
+// server is an http.RoundTripper that gives the same response to every request.
 type server struct {
 	status int
 	body   string
-	err    error // instead of an answer
-	unsent bool  // there was no connection
+	err    error // returned instead of a response
+	unsent bool  // the request fails before a connection is established
 }
 
 func (s server) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -31,7 +31,8 @@ func (s server) RoundTrip(req *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: s.status, Header: header, Body: io.NopCloser(strings.NewReader(s.body))}, nil
 }
 
-// Each exchange becomes an operation that says no more than its client can know.
+// The recorder turns each HTTP exchange into operations of the history. It records a definite outcome
+// only if the client could know that outcome.
 func TestRecorder_Outcomes(t *testing.T) {
 	const (
 		acquire = `{"name":"l","holder":"h","ttl_ms":1000,"request_id":"r"}`
@@ -43,7 +44,7 @@ func TestRecorder_Outcomes(t *testing.T) {
 	for _, test := range []struct {
 		name, method, target, body string
 		server
-		want []history.Operation // as far as it is given
+		want []history.Operation // only the fields that the test compares
 	}{
 		{
 			"a grant", "POST", "/v1/acquire", acquire,
@@ -51,7 +52,7 @@ func TestRecorder_Outcomes(t *testing.T) {
 			[]history.Operation{{Kind: history.Acquire, Name: "l", Outcome: history.OK, Answer: history.Answer{Token: 9, Index: 9}}},
 		},
 		{
-			"of a request that was sent on", "POST", "/v1/acquire?via=n2", acquire,
+			"a grant after a redirect", "POST", "/v1/acquire?via=n2", acquire,
 			server{status: 200, body: `{"token":9,"index":9}`},
 			[]history.Operation{{Kind: history.Acquire, Name: "l", Outcome: history.OK, Redirects: 1, Answer: history.Answer{Token: 9, Index: 9}}},
 		},
@@ -70,14 +71,14 @@ func TestRecorder_Outcomes(t *testing.T) {
 			server{status: 409, body: `{"code":"not_upgraded"}`},
 			[]history.Operation{{Kind: history.Acquire, Name: "l", Outcome: history.Nothing, Code: "not_upgraded", Answer: history.Answer{Index: 9}}},
 		},
-		{"a redirect is no operation", "POST", "/v1/acquire", acquire, server{status: 307}, nil},
+		{"a first redirect is not recorded", "POST", "/v1/acquire", acquire, server{status: 307}, nil},
 		{
-			"but one too many is", "POST", "/v1/acquire?via=n2", acquire,
+			"a second redirect is recorded", "POST", "/v1/acquire?via=n2", acquire,
 			server{status: 307},
 			[]history.Operation{{Kind: history.Acquire, Name: "l", Outcome: history.Nothing, Redirects: 2, Answer: history.Answer{Index: 9}}},
 		},
 		{
-			"and one out of the queue", "POST", "/v1/acquire", waiting,
+			"a redirect of a waiting acquire has an unknown outcome", "POST", "/v1/acquire", waiting,
 			server{status: 307},
 			[]history.Operation{{Kind: history.Acquire, Name: "l", Outcome: history.Unknown, Redirects: 1, Answer: history.Answer{Index: 9}}},
 		},
@@ -87,12 +88,12 @@ func TestRecorder_Outcomes(t *testing.T) {
 			[]history.Operation{{Kind: history.Acquire, Name: "l", Outcome: history.Nothing, Code: "no_leader", Answer: history.Answer{Index: 9}}},
 		},
 		{
-			"no leader, in the queue", "POST", "/v1/acquire", waiting,
+			"no leader for a waiting acquire", "POST", "/v1/acquire", waiting,
 			server{status: 503, body: `{"code":"no_leader","request_id":"r"}`},
 			[]history.Operation{{Kind: history.Acquire, Name: "l", Outcome: history.Unknown, Code: "no_leader", Answer: history.Answer{Index: 9}}},
 		},
 		{
-			"nobody knows", "POST", "/v1/renew", renew,
+			"an unknown outcome", "POST", "/v1/renew", renew,
 			server{status: 504, body: `{"code":"outcome_unknown"}`},
 			[]history.Operation{{Kind: history.Renew, Name: "l", Outcome: history.Unknown, Code: "outcome_unknown", Answer: history.Answer{Index: 9}}},
 		},
@@ -101,19 +102,19 @@ func TestRecorder_Outcomes(t *testing.T) {
 			server{err: broken},
 			[]history.Operation{{Kind: history.Renew, Name: "l", Outcome: history.Unknown}},
 		},
-		{"one that never was", "POST", "/v1/renew", renew, server{err: broken, unsent: true}, nil},
+		{"a connection that was never established", "POST", "/v1/renew", renew, server{err: broken, unsent: true}, nil},
 		{
 			"a connection that the server ended", "POST", "/v1/renew", renew,
 			server{err: io.EOF},
 			[]history.Operation{{Kind: history.Renew, Name: "l", Outcome: history.Unknown, Code: history.ConnectionEnded}},
 		},
 		{
-			"what became of a request", "GET", "/v1/requests/r?name=l", "",
+			"a lookup by request ID", "GET", "/v1/requests/r?name=l", "",
 			server{status: 200, body: `[{"name":"l","holder":"other","state":"ended","token":3},{"name":"l","holder":"","state":"granted","token":4}]`},
 			[]history.Operation{{Kind: history.Lookup, Name: "l", Outcome: history.OK, Answer: history.Answer{Token: 4, Index: 9}}},
 		},
 		{
-			"a batch", "POST", "/v1/renew-many", many,
+			"several renewals in one request", "POST", "/v1/renew-many", many,
 			server{status: 200, body: `{"index":9,"results":[{"name":"l","token":7,"renewed":true},{"name":"m","token":8,"code":"lease_lost","index":6}]}`},
 			[]history.Operation{
 				{Kind: history.RenewMany, Name: "l", Outcome: history.OK, Answer: history.Answer{Token: 7, Index: 9}},
@@ -121,18 +122,18 @@ func TestRecorder_Outcomes(t *testing.T) {
 			},
 		},
 		{
-			"calls that share a request", "POST", "/v1/batch", `{"calls":[{"acquire":` + acquire + `},{"renew":` + renew + `},{"release":` + renew + `},{"release":` + renew + `}]}`,
+			"a batch of calls", "POST", "/v1/batch", `{"calls":[{"acquire":` + acquire + `},{"renew":` + renew + `},{"release":` + renew + `},{"release":` + renew + `}]}`,
 			server{status: 200, body: `{"results":[{"acquire":{"token":7,"index":7}},{"problem":{"status":410,"code":"lease_lost","lease":{"token":7,"index":8}}},` +
 				`{"release":{"token":7,"index":6}},{"release":{"token":7,"index":6,"already":true}}]}`},
 			[]history.Operation{
 				{Kind: history.Acquire, Name: "l", Outcome: history.OK, Answer: history.Answer{Token: 7, Index: 7}},
 				{Kind: history.Renew, Name: "l", Outcome: history.Refused, Code: "lease_lost", Answer: history.Answer{Token: 7, Index: 8}},
 				{Kind: history.Release, Name: "l", Outcome: history.OK, Answer: history.Answer{Token: 7, Index: 6}},
-				{Kind: history.Release, Name: "l", Outcome: history.OK, Answer: history.Answer{Token: 7}}, // its entry is not known
+				{Kind: history.Release, Name: "l", Outcome: history.OK, Answer: history.Answer{Token: 7}}, // the index of its own entry is unknown
 			},
 		},
 		{
-			"of which nobody knows", "POST", "/v1/batch", `{"calls":[{"acquire":` + acquire + `},{"renew":` + renew + `}]}`,
+			"a batch with an unknown outcome", "POST", "/v1/batch", `{"calls":[{"acquire":` + acquire + `},{"renew":` + renew + `}]}`,
 			server{err: io.EOF},
 			[]history.Operation{
 				{Kind: history.Acquire, Name: "l", Outcome: history.Unknown, Code: history.ConnectionEnded},
@@ -144,7 +145,7 @@ func TestRecorder_Outcomes(t *testing.T) {
 			server{status: 200, body: `{"state":"held","token":4,"stale":true,"applied_index":6}`},
 			[]history.Operation{{Kind: history.StaleGet, Name: "a/b", Outcome: history.OK, Answer: history.Answer{Token: 4, Index: 6}}},
 		},
-		{"nothing that is judged", "GET", "/v1/status", "", server{status: 200, body: `{}`}, nil},
+		{"a status request is not recorded", "GET", "/v1/status", "", server{status: 200, body: `{}`}, nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			log := NewLog(history.NewRecorder(nil))
@@ -158,18 +159,18 @@ func TestRecorder_Outcomes(t *testing.T) {
 			}
 			resp, err := client.Do(req)
 			if (err != nil) != (test.server.err != nil) {
-				t.Fatalf("got %v", err)
+				t.Fatalf("the request returned the error %v, want %v", err, test.server.err)
 			}
 			if err == nil {
 				body, err := io.ReadAll(resp.Body)
 				resp.Body.Close()
 				if err != nil || string(body) != test.server.body {
-					t.Errorf("the client reads %q, %v", body, err)
+					t.Errorf("the client read %q, %v, want the unchanged body", body, err)
 				}
 			}
 			got := log.History().Operations
 			if len(got) != len(test.want) {
-				t.Fatalf("got %d operations: %+v", len(got), got)
+				t.Fatalf("recorded %d operations, want %d: %+v", len(got), len(test.want), got)
 			}
 			for i, want := range test.want {
 				op := got[i]
@@ -180,14 +181,15 @@ func TestRecorder_Outcomes(t *testing.T) {
 					t.Errorf("got %+v, want %+v", op, want)
 				}
 				if (op.Batch != "") != (op.Kind == history.RenewMany) || op.Batch != got[0].Batch {
-					t.Errorf("the batch is %q", op.Batch)
+					t.Errorf("Batch = %q, want one shared ID for the renewals of renew-many, and none otherwise", op.Batch)
 				}
 			}
 		})
 	}
 }
 
-// What leads to an exchange can say more about it.
+// A caller can attach a note to the context of a request, to set further fields of the recorded
+// operation.
 func TestRecorder_Notes(t *testing.T) {
 	log := NewLog(history.NewRecorder(nil))
 	client := &http.Client{Transport: (&recorder{"c", server{status: 200, body: `{}`}, log}).transport()}
@@ -202,7 +204,7 @@ func TestRecorder_Notes(t *testing.T) {
 	}
 	resp.Body.Close()
 	if ops := log.History().Operations; len(ops) != 1 || !ops[0].Counter || *ops[0].Value != "1" || ops[0].Register != "r" {
-		t.Errorf("got %+v", ops)
+		t.Errorf("recorded %+v, want one write of \"1\" to r with Counter set", ops)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"leasehold/torture/work"
 )
 
-// fakeCluster has three nodes, of which n3 leads. It records what is done to them.
+// fakeCluster has three nodes, with n3 as the leader. It records every action of the nemesis.
 type fakeCluster struct {
 	log   *work.Log
 	exact bool
@@ -176,7 +176,7 @@ func TestNemesis_PlaysSchedule(t *testing.T) {
 				}
 				inOrder := slices.IsSortedFunc(applied, func(a, b faults.Step) int { return int(a.AtMillis - b.AtMillis) })
 				if !inOrder || len(applied)+len(skipped) != len(test.schedule) || len(nm.Active()) > 0 {
-					t.Errorf("applied: %v; still active: %v", applied, nm.Active())
+					t.Errorf("applied %v, still active %v; want every step applied in order or skipped, and none active", applied, nm.Active())
 				}
 			})
 		})

@@ -16,7 +16,8 @@ import (
 	"leasehold/transport"
 )
 
-// node plays a node without Raft: a test writes to its disk and sends its messages.
+// node simulates a node without running Raft. A test writes to its disk and sends messages on its
+// behalf.
 type node struct {
 	*Process
 	t      *testing.T
@@ -27,7 +28,7 @@ type node struct {
 
 var founders = map[string]string{"n1": "n1-dir", "n2": "n2-dir", "n3": "n3-dir"}
 
-// voters returns a configuration in which each member has the address of its name.
+// voters returns a configuration in which the address of each member is derived from its name.
 func voters(ids ...string) (c raft.Configuration) {
 	for _, id := range ids {
 		name, _, _ := strings.Cut(id, "~")
@@ -36,8 +37,8 @@ func voters(ids ...string) (c raft.Configuration) {
 	return c
 }
 
-// healthy returns three nodes of which n1 leads in term 2. All have entry 1, the configuration, and
-// entry 2, which is committed.
+// healthy returns a checker and three nodes, with n1 as the leader of term 2. Every log contains entry
+// 1, the configuration, and entry 2, which is committed.
 func healthy(t *testing.T) (c *Checker, n1, n2, n3 *node) {
 	c = New()
 	var all []*node

@@ -14,7 +14,7 @@ func TestMessages_Elections(t *testing.T) {
 	check(t, []scenario{
 		{"a later leader with a majority", nil, func(_, n2, n3 *node) { n2.elect(3, n3) }},
 		{"a second leader in a term", []Name{TwoLeaders}, func(_, n2, n3 *node) { n3.append(n2, &appendRequest{Term: 2}, true) }},
-		{"a leader that goes on after a restart", []Name{TwoLeaders}, func(n1, n2, _ *node) {
+		{"a leader that continues its term after a restart", []Name{TwoLeaders}, func(n1, n2, _ *node) {
 			n1.restart()
 			n1.append(n2, &appendRequest{Term: 2}, true)
 		}},
@@ -41,7 +41,7 @@ func TestMessages_Elections(t *testing.T) {
 }
 
 func TestMessages_Replication(t *testing.T) {
-	// depose lets n2 commit entry 3 in term 3, and n1 learn of it.
+	// depose makes n2 the leader of term 3. n2 commits entry 3 and replicates it to n1.
 	depose := func(n1, n2, n3 *node) {
 		n2.elect(3, n1)
 		replicate(command(3, 3), n2, n1)

@@ -88,7 +88,7 @@ func TestProcess_Commits(t *testing.T) {
 	})
 }
 
-// newNodeInTerm returns a node that has joined the cluster of a leader.
+// newNodeInTerm returns a new node in the same cluster and term as the leader.
 func newNodeInTerm(leader *node, id string) *node {
 	n := newNode(leader.t, leader.checker, id, founders)
 	n.setTerm(leader.State().Term)

@@ -43,7 +43,8 @@ func TestEarlyElections_FollowOnlyLeaderFailuresWithFastFailover(t *testing.T) {
 }
 
 func TestEarlyElections_OccurInDrawnPlanOnlyWithFastFailover(t *testing.T) {
-	// The first plan that has the feature on and begins by killing the leader of a settled cluster.
+	// Find the first plan that enables fast failover and begins by killing the leader of a settled
+	// cluster.
 	var p Plan
 	for seed, found := uint64(1), false; !found; seed++ {
 		p = Generate(seed)

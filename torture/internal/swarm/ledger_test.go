@@ -21,7 +21,8 @@ type entry struct {
 
 func TestLedger_ChecksTheCommittedLog(t *testing.T) {
 	const ms = time.Millisecond
-	// In every case, entry 1 grants token 1 at 0 s for one second, and the response says so.
+	// In every case, entry 1 grants token 1 at time 0 with a TTL of one second, and the response
+	// promises the full TTL.
 	acquire := lease.Acquire{Name: contended, Holder: "alice", RequestID: "first", TTL: time.Second}
 	expire := func(term uint64, at time.Duration) entry {
 		return entry{term, at, lease.Expire{Name: contended, Token: 1, Renewal: 1, Term: term}}

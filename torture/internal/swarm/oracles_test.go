@@ -13,11 +13,12 @@ import (
 	"leasehold/torture/internal/oracle"
 )
 
-// These tests run the oracles on a world without nodes, whose disks and views they set by hand.
+// These tests run the oracles on a world without real nodes. Each test sets the disks and the observed
+// states (views) of the fake nodes directly.
 
 var fakeFounders = map[string]string{"n1": "n1-dir", "n2": "n2-dir", "n3": "n3-dir"}
 
-// fake is a process without a node.
+// fake is a simulated process that runs no node.
 type fake struct {
 	*process
 	stores *cluster.Stores
@@ -53,7 +54,8 @@ func (f fake) form(t *testing.T, founders map[string]string) {
 	f.view = view{disk: f.oracle.State(), started: true, voters: len(founders)}
 }
 
-// scenario changes a healthy cluster of three that n1 leads.
+// scenario changes a healthy cluster of three nodes with n1 as the leader, and names the oracle that
+// must report the result.
 type scenario struct {
 	name string
 	want oracle.Name // empty if nothing is wrong
@@ -225,7 +227,8 @@ func TestMembers_Changes(t *testing.T) {
 }
 
 func TestMembers_SecondCluster(t *testing.T) {
-	// replace puts a lone initial member with an empty directory in the place of n1.
+	// replace replaces n1 with a node that has an empty directory and is configured as the only
+	// initial member.
 	replace := func(t *testing.T, w *world, n1 fake) fake {
 		crash(w, n1)
 		n1.machine.retired = true
@@ -243,7 +246,7 @@ func TestMembers_SecondCluster(t *testing.T) {
 			f.form(t, second)
 			f.view.leads = true
 		}},
-		{"it goes on leading after the cut", SecondCluster, func(t *testing.T, w *world, n1, n2, n3 fake) {
+		{"it keeps leading after the cut has healed", SecondCluster, func(t *testing.T, w *world, n1, n2, n3 fake) {
 			f := replace(t, w, n1)
 			cut(w, f, n2)
 			cut(w, f, n3)

@@ -9,10 +9,10 @@ import (
 
 func TestGenerate_DependsOnlyOnTheSeed(t *testing.T) {
 	if a, b := Generate(7), Generate(7); !reflect.DeepEqual(a, b) {
-		t.Errorf("one seed gives two plans:\n%v\n%v", a, b)
+		t.Errorf("the same seed produced two different plans:\n%v\n%v", a, b)
 	}
 	if a, b := Generate(7), Generate(8); reflect.DeepEqual(a, b) {
-		t.Errorf("two seeds give one plan:\n%v", a)
+		t.Errorf("two different seeds produced the same plan:\n%v", a)
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 	"leasehold/torture/internal/oracle"
 )
 
-// Plans run in child processes, each on one processor. A bubble gains nothing from a second processor,
-// and a node that panics or hangs then costs one seed instead of the search.
+// Plans run in child processes, each on one processor, because a synctest bubble gains nothing from a
+// second processor. If a node panics or hangs, only its seed is lost, and the search continues.
 
 // workerEnv marks a child process. It reads jobs from its standard input and writes results to its
 // standard output, both in JSON.
@@ -26,7 +26,7 @@ const workerEnv = "LEASEHOLD_SWARM_WORKER"
 
 // job is one run.
 type job struct {
-	Seed      uint64 // for the choices of the runtime
+	Seed      uint64 // seeds the scheduling choices of the Go runtime
 	Plan      Plan
 	Verbose   bool
 	KeepTrace bool // return the trace even if there is no violation

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// These tests check the machinery on real nodes. They ignore violations, which are the subject of
-// TestSearch.
+// These tests check that Run executes the steps of a plan on real nodes. They ignore violations, which
+// are the subject of TestSearch.
 
 func planWith(steps ...Step) Plan {
 	return Plan{Founders: 3, Latency: time.Millisecond, Flush: time.Millisecond, WriteEvery: time.Second, Steps: steps}
