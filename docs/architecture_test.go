@@ -42,7 +42,7 @@ func TestArchitecture_NamesExist(t *testing.T) {
 		}
 	}
 	if checked < 50 {
-		t.Errorf("only %d names were checked", checked)
+		t.Errorf("only %d names were checked, want at least 50", checked)
 	}
 }
 

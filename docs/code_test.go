@@ -45,7 +45,6 @@ var imported = []string{
 
 var block = regexp.MustCompile("(?ms)^```go\n(.*?)^```")
 
-// The Go code of the pages compiles.
 func TestPages_CodeCompiles(t *testing.T) {
 	c, err := newCompiler()
 	if err != nil {
@@ -63,7 +62,7 @@ func TestPages_CodeCompiles(t *testing.T) {
 		}
 		blocks := block.FindAllSubmatchIndex(text, -1)
 		if len(blocks) == 0 || len(blocks) != strings.Count(string(text), "```go") {
-			t.Errorf("%s: %d blocks found", page, len(blocks))
+			t.Errorf("%s: found %d Go blocks, want at least one, and one for each opening fence", page, len(blocks))
 		}
 		for _, b := range blocks {
 			if err := c.check(string(text[b[2]:b[3]]), assumed); err != nil {
@@ -95,7 +94,7 @@ func TestPages_ShowTheExampleOfClienttest(t *testing.T) {
 	}
 }
 
-// What would not compile is found.
+// The compiler that checks the pages must reject code with mistakes.
 func TestPages_MistakesAreFound(t *testing.T) {
 	c, err := newCompiler()
 	if err != nil {
@@ -112,7 +111,7 @@ func TestPages_MistakesAreFound(t *testing.T) {
 		"package p\nimport \"time\"",
 	} {
 		if err := c.check(wrong, pages["use/go-client.md"]); err == nil {
-			t.Errorf("not found: %s", wrong)
+			t.Errorf("the check accepted invalid code: %s", wrong)
 		}
 	}
 	if err := c.check("defer l.Release()", pages["use/go-client.md"]); err != nil {
@@ -120,14 +119,14 @@ func TestPages_MistakesAreFound(t *testing.T) {
 	}
 }
 
-// compiler knows the types of all packages that a block may use.
+// compiler type-checks the Go blocks of the manual against the packages that they may use.
 type compiler struct {
 	files    *token.FileSet
 	packages types.Importer
 }
 
-// newCompiler asks the go command for what it has compiled. The module of the
-// examples has all of them.
+// newCompiler gets the export data of the imported packages from the go command. It runs the command
+// in the examples module, which depends on all of these packages.
 var newCompiler = sync.OnceValues(func() (*compiler, error) {
 	list := exec.Command("go", append([]string{"-C", "../examples", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, imported...)...)
 	list.Stderr = os.Stderr
@@ -151,13 +150,13 @@ var newCompiler = sync.OnceValues(func() (*compiler, error) {
 
 // check compiles a block: a file, declarations, or statements of a function.
 func (c *compiler) check(code, assumed string) error {
-	code = strings.ReplaceAll(code, "\n…\n", "\n\n") // stands for what is left out
+	code = strings.ReplaceAll(code, "\n…\n", "\n\n") // the ellipsis stands for omitted lines
 	if strings.HasPrefix(code, "package ") {
 		return c.types(false, code)
 	}
 	for _, frame := range []struct {
 		before, after string
-		fragment      bool // may leave a variable unused: the next lines would use it
+		fragment      bool // a fragment may leave a variable unused
 	}{{"", "", false}, {"func _() error {", "\nreturn nil }", true}} {
 		code := frame.before + code + frame.after
 		if file, err := parser.ParseFile(c.files, "block", "package p;"+code, 0); err == nil {
@@ -169,7 +168,7 @@ func (c *compiler) check(code, assumed string) error {
 	return nil
 }
 
-// imports gives the imports that a block lacks.
+// imports returns import declarations for the packages that a block uses without importing them.
 func imports(file *ast.File) (text string) {
 	for _, name := range imported {
 		if slices.ContainsFunc(file.Unresolved, func(id *ast.Ident) bool { return id.Name == path.Base(name) }) {
@@ -179,7 +178,7 @@ func imports(file *ast.File) (text string) {
 	return text
 }
 
-// types checks the files of a package.
+// types type-checks texts as the files of one package, and returns the first error.
 func (c *compiler) types(fragment bool, texts ...string) (first error) {
 	var files []*ast.File
 	for _, text := range texts {
@@ -190,11 +189,11 @@ func (c *compiler) types(fragment bool, texts ...string) (first error) {
 		files = append(files, file)
 	}
 	config := types.Config{Importer: c.packages, Error: func(err error) {
-		// A soft error is something that is not used.
+		// A soft error reports an unused variable or import.
 		if found := err.(types.Error); first == nil && !(fragment && found.Soft) {
 			first = found
 		}
 	}}
-	_, _ = config.Check("p", c.files, files, nil) // its error is the first one, be it soft or not
+	_, _ = config.Check("p", c.files, files, nil) // the returned error may be a soft error, so use first instead
 	return first
 }

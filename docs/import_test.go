@@ -35,16 +35,16 @@ func TestClientPage_InstallAndImport(t *testing.T) {
 	install, require, tool, private, instead := lines[0], lines[2], lines[3], lines[4], lines[5] // lines[1] needs no git
 
 	dir := t.TempDir()
-	s := &stranger{dir: dir, env: strangersEnv(t, dir)}
+	s := &newUser{dir: dir, env: newUserEnv(t, dir)}
 	s.run(t, ".", `git init -q --bare host/team/leasehold.git
-		export GIT_DIR=$PWD/host/team/leasehold.git GIT_WORK_TREE='`+top(t)+`'
+		export GIT_DIR=$PWD/host/team/leasehold.git GIT_WORK_TREE='`+repositoryRoot(t)+`'
 		cd "$GIT_WORK_TREE" && git add -A && git commit -qm everything && git tag v0.1.0`)
 	s.run(t, ".", strings.Replace(instead, "ssh://git@git.example.org/", "file://"+filepath.ToSlash(dir)+"/host/", 1))
 	s.run(t, ".", private)
 
 	s.run(t, ".", strings.Replace(install, "URL", "https://git.example.org/team/leasehold.git", 1))
-	if said := s.run(t, ".", "bin/leasehold version"); !strings.HasPrefix(said, "leasehold v0.1.0") {
-		t.Errorf("the installed program says %q", said)
+	if out := s.run(t, ".", "bin/leasehold version"); !strings.HasPrefix(out, "leasehold v0.1.0") {
+		t.Errorf("the installed program printed %q, want version v0.1.0", out)
 	}
 
 	if err := os.Mkdir(filepath.Join(dir, "theirs"), 0o755); err != nil {
@@ -61,25 +61,25 @@ func main() { _, err := client.New(client.Config{Servers: []string{"127.0.0.1:1"
 	}
 	s.run(t, "theirs", "go mod init theirs")
 	s.run(t, "theirs", require)
-	if said := s.run(t, "theirs", "go run ."); said != "made: <nil>\n" {
-		t.Errorf("a program with the client says %q", said)
+	if out := s.run(t, "theirs", "go run ."); out != "made: <nil>\n" {
+		t.Errorf("a program that imports the client printed %q, want \"made: <nil>\"", out)
 	}
-	if said := s.run(t, "theirs", tool); !strings.Contains(said, "leasehold v0.1.0 ") {
-		t.Errorf("the tool says %q", said)
+	if out := s.run(t, "theirs", tool); !strings.Contains(out, "leasehold v0.1.0 ") {
+		t.Errorf("the tool printed %q, want version v0.1.0", out)
 	}
 }
 
-// stranger is somebody who has Go and git, and nothing of ours.
-type stranger struct {
+// newUser simulates a user who has Go and git, but no copy of this repository.
+type newUser struct {
 	dir string
 	env []string
 }
 
-// run gives what a line of bash says in a folder.
-func (s *stranger) run(t *testing.T, folder, line string) string {
+// run executes a bash command in a subdirectory of s.dir, and returns its standard output.
+func (s *newUser) run(t *testing.T, subdir, line string) string {
 	t.Helper()
 	c := exec.CommandContext(t.Context(), "bash", "-ec", line)
-	c.Dir, c.Env = filepath.Join(s.dir, folder), s.env
+	c.Dir, c.Env = filepath.Join(s.dir, subdir), s.env
 	var stderr bytes.Buffer
 	c.Stderr = &stderr
 	out, err := c.Output()
@@ -89,9 +89,10 @@ func (s *stranger) run(t *testing.T, folder, line string) string {
 	return string(out)
 }
 
-// strangersEnv has settings and modules of its own. What this machine has of modules is
-// asked first, so that the test needs no network if the module cache is filled.
-func strangersEnv(t *testing.T, dir string) []string {
+// newUserEnv returns an environment with its own Go settings, git settings and module cache. The
+// module cache of this machine is the first proxy, so the test needs no network if that cache is
+// filled.
+func newUserEnv(t *testing.T, dir string) []string {
 	known := func(name string) string {
 		out, err := exec.Command("go", "env", name).Output()
 		if err != nil {
@@ -107,7 +108,7 @@ func strangersEnv(t *testing.T, dir string) []string {
 		"GIT_AUTHOR_NAME=t", "GIT_AUTHOR_EMAIL=t@localhost", "GIT_COMMITTER_NAME=t", "GIT_COMMITTER_EMAIL=t@localhost")
 }
 
-func top(t *testing.T) string {
+func repositoryRoot(t *testing.T) string {
 	t.Helper()
 	dir, err := filepath.Abs("..")
 	if err != nil {

@@ -19,7 +19,7 @@ var (
 	named   = regexp.MustCompile(`docs/[\w/-]+\.md`)
 )
 
-// anchors are what the headings of a page can be linked by.
+// anchors returns the link anchors of all headings in a page.
 func anchors(text string) map[string]bool {
 	all := make(map[string]bool)
 	for _, h := range heading.FindAllStringSubmatch(fences.ReplaceAllString(text, ""), -1) {
@@ -29,7 +29,7 @@ func anchors(text string) map[string]bool {
 	return all
 }
 
-// texts gives the files of the repository with such extensions.
+// texts returns the contents, by path, of all files in the repository that have one of the extensions.
 func texts(t *testing.T, extensions ...string) map[string]string {
 	t.Helper()
 	all := make(map[string]string)
@@ -52,8 +52,8 @@ func texts(t *testing.T, extensions ...string) map[string]string {
 	return all
 }
 
-// Each link in a page leads to a file that is there, and to a heading in it.
-func TestPages_LinksLeadSomewhere(t *testing.T) {
+// Every relative link points to an existing file and, if it has an anchor, to a heading in that file.
+func TestPages_LinkTargetsExist(t *testing.T) {
 	pages, links := texts(t, ".md"), 0
 	headings := make(map[string]map[string]bool)
 	for page, text := range pages {
@@ -71,14 +71,14 @@ func TestPages_LinksLeadSomewhere(t *testing.T) {
 				file = filepath.Join(filepath.Dir(page), target)
 			}
 			if _, err := os.Stat(file); err != nil {
-				t.Errorf("%s: %s is not there", page, l[1])
+				t.Errorf("%s: the link target %s does not exist", page, l[1])
 			} else if anchor != "" && !headings[file][anchor] {
 				t.Errorf("%s: %s has no heading %s", page, file, anchor)
 			}
 		}
 	}
 	if links < 50 {
-		t.Errorf("%d links found", links)
+		t.Errorf("found only %d links, want at least 50", links)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestGuarantees_NamedTestsExist(t *testing.T) {
 	}
 	tests := proof.FindAllStringSubmatch(string(page), -1)
 	if len(tests) < 10 {
-		t.Errorf("%d tests found", len(tests))
+		t.Errorf("found only %d cited tests, want at least 10", len(tests))
 	}
 	for _, name := range tests {
 		if file, err := os.ReadFile(filepath.Join("develop", name[2])); err != nil || !strings.Contains(string(file), "func "+name[1]+"(") {
@@ -99,18 +99,18 @@ func TestGuarantees_NamedTestsExist(t *testing.T) {
 	}
 }
 
-// Each page that a program, a script or a comment names is there.
-func TestPages_NamedByPrograms(t *testing.T) {
+// Every page of the manual that a program, a script or a comment mentions exists.
+func TestPages_MentionedInSourceFilesExist(t *testing.T) {
 	names := 0
 	for file, text := range texts(t, ".go", ".sh", ".py", ".yaml", ".ts", ".mjs", ".txt") {
 		for _, page := range named.FindAllString(text, -1) {
 			names++
 			if _, err := os.Stat(filepath.Join("..", page)); err != nil {
-				t.Errorf("%s: %s is not there", file, page)
+				t.Errorf("%s mentions %s, which does not exist", file, page)
 			}
 		}
 	}
 	if names < 10 {
-		t.Errorf("%d names found", names)
+		t.Errorf("found only %d mentions of pages, want at least 10", names)
 	}
 }

@@ -102,8 +102,9 @@ func timeoutOf(t *testing.T, name string) time.Duration {
 	return timeout
 }
 
-// The longest wait is too long for a test. So this checks the number that covers it, and outlasts
-// every other timeout.
+// checkLongRequests checks that the proxy does not cut off waits and streams. The longest possible
+// wait is too long for a test, so it only compares "timeout server" with lease.MaxWait, and then waits
+// longer than the other timeouts.
 func checkLongRequests(t *testing.T, d *deployment, proxy string) {
 	if timeout := timeoutOf(t, "server"); timeout <= lease.MaxWait {
 		t.Errorf("timeout server is %v, but an acquire may wait for %v", timeout, lease.MaxWait)
@@ -128,8 +129,9 @@ func checkDisconnect(t *testing.T, d *deployment, proxy string) {
 	awaitWaiters(t, d, proxy, "a", 0)
 }
 
-// A follower gets requests only until the next health check. A second proxy, whose check passes on
-// every node, makes that state last.
+// checkRedirect checks that a follower's redirect points back to the proxy. Normally a follower gets
+// requests only until the next health check, so this function starts a second proxy whose health check
+// passes on every node.
 func checkRedirect(t *testing.T, d *deployment, _ string) {
 	proxy := d.startProxy(t, "uri /v1/leases/proxy-check", "uri /livez")
 	for _, path := range []string{"/v1/leases/a%2Fb?consistency=linearizable", "/leasehold/v1/leases/a%2Fb?consistency=linearizable"} {

@@ -43,7 +43,7 @@ func TestRenewMany_NamesTheInvalidRenewal(t *testing.T) {
 		{"no comma", `{"holder":"h","renewals":[` + one + one + `]}`, "renewals", "a comma or a closing bracket is missing"},
 		{"not closed", `{"holder":"h","renewals":[` + one, "renewals", "a comma or a closing bracket is missing"},
 		{"cut off in an object", `{"holder":"h","renewals":[{"name":"a"`, "body", "a comma or a closing brace is missing"},
-		{"goes on", list(one) + "]", "body", "extra data"},
+		{"data after the body", list(one) + "]", "body", "extra data"},
 		{"list twice", `{"holder":"h","renewals":[` + one + `],"renewals":[` + one + `]}`, "renewals", "is given twice"},
 	} {
 		_, err := RenewMany([]byte(tc.body))
@@ -53,7 +53,7 @@ func TestRenewMany_NamesTheInvalidRenewal(t *testing.T) {
 		}
 	}
 	if most, err := RenewMany([]byte(list(many[1:]...))); err != nil || len(most.Renewals) != lease.MaxRenewals {
-		t.Errorf("as many as there may be: %v", err)
+		t.Errorf("a list of exactly MaxRenewals was not decoded in full: %v", err)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestBatch_RefusesOnlyTheInvalidCall(t *testing.T) {
 	} {
 		calls, err := Batch([]byte(`{"calls":[`+good+","+tc.call+","+good+`]}`), ttl)
 		if err != nil || len(calls) != 3 || calls[0].Err != nil || calls[2].Err != nil {
-			t.Errorf("%s spoils the others: %+v, %v", tc.call, calls, err)
+			t.Errorf("the invalid call %s affected the other calls: %+v, %v", tc.call, calls, err)
 		} else if field, detail := FieldOf(calls[1].Err); field != tc.field || !strings.Contains(detail, tc.says) {
 			t.Errorf("%s: got %s %s, want %s … %s", tc.call, field, detail, tc.field, tc.says)
 		}

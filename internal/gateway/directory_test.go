@@ -14,7 +14,7 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-func TestDirectory_LeaderIsNotReplacedByAnotherNameOfItself(t *testing.T) {
+func TestDirectory_LeaderIsNotReplacedByItsOwnAlias(t *testing.T) {
 	withAliases := func(c *Config) {
 		c.Servers = []string{"alias-n1:8000", "alias-n2:8000", "alias-n3:8000"}
 		dial := c.Dial
@@ -47,6 +47,8 @@ func TestDirectory_ExplainsThatMostServersAreNotMembers(t *testing.T) {
 	})
 }
 
+// The life is the value of the life header, which distinguishes a cluster from its restored copies.
+// Nodes of older releases send none. The gateway keeps the first life that it sees.
 func TestDirectory_LearnsTheLifeOnceTheNodesAreUpgraded(t *testing.T) {
 	d := newDirectory(Config{Servers: []string{"n1:8000"}, Logger: hclog.NewNullLogger()})
 	defer d.close()

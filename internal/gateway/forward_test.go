@@ -37,7 +37,7 @@ func TestGateway_DoesNotRepeatAWriteWhoseResponseWasLost(t *testing.T) {
 		w.expect(200, "", "POST /v1/faults", `{"fault":"drop_reply","duration_ms":60000,"count":1}`)
 		got := w.expect(502, "may or may not", "PUT /v1/registers/r", `{"value":"second"}`, "Idempotency-Key", "k")
 		if strings.Contains(got.body, `"code"`) {
-			w.t.Errorf("the response to a lost write has a code, which makes it definite: %s", got.body)
+			w.t.Errorf("the response to a lost write has an error code, which would imply that the outcome is known: %s", got.body)
 		}
 		w.expect(200, `"accepted":2`, "GET /v1/registers/r", "")
 	})
@@ -92,7 +92,7 @@ func TestGateway_DoesNotRepeatAReadAtASlowLeader(t *testing.T) {
 	})
 }
 
-func TestGateway_SaysThatNothingHappenedIfItSentNothing(t *testing.T) {
+func TestGateway_ReportsADefiniteFailureIfItForwardedNothing(t *testing.T) {
 	inWorld(t, options{}, func(w *world) {
 		w.expect(200, "", "GET /v1/leases/job", "")
 		for _, id := range w.Running() {

@@ -61,10 +61,10 @@ func TestStart_ReportsTheLastLineOfANodeThatExits(t *testing.T) {
 	var log strings.Builder
 	c.Nodes[0].Log = &log
 	if err := c.Start(t.Context()); !errors.Is(err, ErrExited) || err.Error() != "node n1 exited: last" {
-		t.Errorf("got the error %v", err)
+		t.Errorf("Start returned %v, want ErrExited with the node's last line", err)
 	}
 	if log.String() != "first\nlast\n" {
-		t.Errorf("the log is %q", &log)
+		t.Errorf("the log is %q, want both lines of the node", &log)
 	}
 }
 

@@ -30,7 +30,7 @@ func TestPeriod_ReportsOnlyDelaysThatMatter(t *testing.T) {
 				m.cpu.measure(10*ms, func() { time.Sleep(10*ms + tt.delay) })
 			}
 			if stalled, busy := p.Stalled(tt.slack), p.Busy(tt.slack); (stalled != "") != tt.stalled || (busy != "") != tt.busy {
-				t.Errorf("%s: got %q and %q", name, stalled, busy)
+				t.Errorf("%s: Stalled = %q and Busy = %q, want a report of a stall: %v, and of a busy machine: %v", name, stalled, busy, tt.stalled, tt.busy)
 			}
 		})
 	}
@@ -43,11 +43,11 @@ func TestPeriod_SeesAStallThatHasNotEnded(t *testing.T) {
 		m.disk.measure(0, func() {
 			time.Sleep(time.Second)
 			if got := p.Stalled(2 * time.Second); !strings.Contains(got, "disk during 1.0 of 1.0 seconds") {
-				t.Errorf("got %q", got)
+				t.Errorf("Stalled = %q, want a report that the disk stalled for the whole second", got)
 			}
 		})
 		if cpu, disk := m.Longest(); cpu != 0 || disk != time.Second {
-			t.Errorf("the longest delays are %v and %v", cpu, disk)
+			t.Errorf("Longest = %v, %v, want 0 for the CPU and 1s for the disk", cpu, disk)
 		}
 	})
 }
@@ -60,7 +60,7 @@ func TestStop_RemovesTheFile(t *testing.T) {
 		during, _ := os.ReadDir(dir)
 		m.Stop()
 		if after, _ := os.ReadDir(dir); len(during) != 1 || len(after) != 0 {
-			t.Errorf("the directory contained %v, and then %v", during, after)
+			t.Errorf("the directory contained %v before Stop and %v afterwards, want one file and then none", during, after)
 		}
 	})
 }

@@ -49,7 +49,7 @@ func TestIs_RecognizesTheErrorsOfThisSystem(t *testing.T) {
 	for kind, err := range errs {
 		for other := range onWindows {
 			if got := Is(err, other); got != (other == kind) {
-				t.Errorf("Is(%v, %v) = %v", err, other, got)
+				t.Errorf("Is(%v, %v) = %v, want %v", err, other, got, other == kind)
 			}
 		}
 	}

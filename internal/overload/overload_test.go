@@ -32,7 +32,7 @@ func TestGate_ToleratesABurstButNotALastingOverload(t *testing.T) {
 	})
 }
 
-func TestTurns_RefusesWorkOnlyWhileTheLineIsLongAndSlow(t *testing.T) {
+func TestTurns_RefusesWorkOnlyWhileTheQueueIsLongAndSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns()
 		const each = 10 * time.Millisecond
@@ -47,11 +47,11 @@ func TestTurns_RefusesWorkOnlyWhileTheLineIsLongAndSlow(t *testing.T) {
 		}
 		time.Sleep(turnBurstWait)
 		if turns.Admits() {
-			t.Error("new work was admitted although the line is slower than the gate tolerates")
+			t.Error("new work was admitted although the wait in the queue is longer than the gate tolerates")
 		}
 		work.Wait()
 		if took := time.Since(began); took != 100*each {
-			t.Errorf("100 turns of %v per core took %v", each, took)
+			t.Errorf("100 turns of %v per core took %v, want %v", each, took, 100*each)
 		}
 		if !turns.Admits() {
 			t.Error("new work was refused although nothing waits")
@@ -114,6 +114,6 @@ func TestTurns_CountsAdmittedWorkThatHasNotArrivedYet(t *testing.T) {
 		defer turns.Expect()()
 	}
 	if admitted < burst || admitted > 2*burst {
-		t.Errorf("a crowd of %d was admitted, want about %d", admitted, burst)
+		t.Errorf("%d requests were admitted, want about %d", admitted, burst)
 	}
 }

@@ -43,7 +43,9 @@ func TestWriter_KeepsTheMeaningOfJSON(t *testing.T) {
 	}
 }
 
-func TestSprintf_OnlyTheProgramBreaksLines(t *testing.T) {
+// Newlines in the format string are kept, but newlines in the arguments are escaped, because arguments
+// may contain text from other sources.
+func TestSprintf_EscapesNewlinesInArguments(t *testing.T) {
 	foreign := errors.New("a\nb")
 	joined := errors.Join(foreign, errors.New("c"))
 	for _, tt := range []struct {

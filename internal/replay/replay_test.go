@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// These tests compile nothing. The search and the simulation test that their runs repeat.
+// These tests do not compile the edited runtime. Packages torture/sim and torture/internal/swarm test
+// that runs with that runtime are reproducible.
 
 // fakeGo returns a Go installation whose files contain only the texts that the edits replace.
 func fakeGo(t *testing.T) goEnv {
@@ -27,9 +28,9 @@ func fakeGo(t *testing.T) goEnv {
 	return env
 }
 
-func TestEditedSources_ExplainsWhyGoDoesNotFit(t *testing.T) {
+func TestEditedSources_ExplainsWhyAGoInstallationIsUnsupported(t *testing.T) {
 	if _, err := fakeGo(t).editedSources(); err != nil {
-		t.Fatalf("a Go that fits: %v", err)
+		t.Fatalf("editedSources failed for a supported Go installation: %v", err)
 	}
 	for want, change := range map[string]func(*goEnv){
 		"architecture 386": func(env *goEnv) { env.GOARCH = "386" },
@@ -48,7 +49,7 @@ func TestEditedSources_ExplainsWhyGoDoesNotFit(t *testing.T) {
 	}
 }
 
-func TestAddToOverlay_KeepsTheFileIfGoDoesNotFit(t *testing.T) {
+func TestAddToOverlay_KeepsTheFileIfGoIsUnsupported(t *testing.T) {
 	t.Setenv("GOARCH", "386")
 	const before = `{"Replace":{"a.go":"b.go"}}`
 	file := filepath.Join(t.TempDir(), "overlay.json")
@@ -59,6 +60,6 @@ func TestAddToOverlay_KeepsTheFileIfGoDoesNotFit(t *testing.T) {
 		t.Errorf("got %v, want an error of one line", err)
 	}
 	if after, err := os.ReadFile(file); err != nil || string(after) != before {
-		t.Errorf("the file contains %q (%v)", after, err)
+		t.Errorf("the overlay file contains %q (%v), want it unchanged", after, err)
 	}
 }
