@@ -47,7 +47,8 @@ func viaLocalhost(address string) string {
 	return "http://" + strings.Replace(address, "127.0.0.1", "localhost", 1)
 }
 
-// At the near end of a tunnel, the node's own address may belong to another program.
+// If the UI is opened through a tunnel, it must not move to the node's own address. On the browser's
+// machine, that address may belong to another program.
 func TestUI_StaysAtTheAddressOfATunnel(t *testing.T) {
 	c := startCluster(t, 3, append(steady, "--lab")...)
 	leader := c.leader()

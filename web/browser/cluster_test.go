@@ -20,8 +20,8 @@ import (
 	"leasehold/internal/process"
 )
 
-// steady contains flags for tests that an unplanned election would disturb. With them, a leader
-// survives the stalls of a busy machine.
+// steady contains flags with long timeouts, for tests that an unplanned election would disturb. With
+// these flags, a leader survives the stalls of a busy machine.
 var steady = []string{"--heartbeat-timeout=2s", "--election-timeout=2s"}
 
 // A cluster consists of leasehold processes named n1, n2, and so on. They end with the test.
@@ -167,7 +167,8 @@ func (c *cluster) others(except ...*node) []*node {
 	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return slices.Contains(except, n) })
 }
 
-// leader waits until the highest term of the responding nodes has a leader, and returns it.
+// leader waits until there is a leader in the highest term that any responding node reports, and
+// returns that leader.
 func (c *cluster) leader() (leader *node) {
 	c.t.Helper()
 	eventually(c.t, func() (err error) {

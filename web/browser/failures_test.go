@@ -119,7 +119,8 @@ func TestUI_ShowsAClusterThatIsForming(t *testing.T) {
 	})
 }
 
-// The members refuse requests from the origin of a removed node, so they look dead to its UI.
+// The members refuse requests from the origin of a removed node, so its web UI cannot reach any of
+// them.
 func TestUI_LinksToAMemberAfterItsNodeIsRemoved(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	leader := c.leader()

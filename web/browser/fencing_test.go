@@ -53,7 +53,7 @@ func TestFreezeScenarioReplaysARealRun(t *testing.T) {
 	waitForDemoLease(c, "", 0)
 	writes := c.readRegister(demoLease).Writes
 	if len(writes) < 2 {
-		t.Fatalf("the register has the writes %+v, want those of Alice and Bob", writes)
+		t.Fatalf("the register has the writes %+v, want writes from both Alice and Bob", writes)
 	}
 	var bob, rejected uint64
 	for _, write := range writes {

@@ -12,7 +12,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// A player uses only the mouse on five new nodes in manual mode.
+// A player drives five new nodes in manual mode, using only the mouse. The web UI lists an equivalent
+// shell command for each action in its transcript.
 type player struct {
 	*student
 	commands int // the number of actions so far
@@ -31,7 +32,8 @@ func newPlayer(t *testing.T, throughGateway bool) *player {
 	return p
 }
 
-// choose chooses an item of a node's menu, presses buttons of its dialog, and waits until the list has grown.
+// choose selects an item from a node's menu, clicks the given buttons of its dialog, and waits until
+// the transcript shows the command.
 func (p *player) choose(id, item string, buttons ...string) {
 	p.t.Helper()
 	p.clickOn(".node[data-node=" + id + "]")
@@ -42,7 +44,7 @@ func (p *player) choose(id, item string, buttons ...string) {
 	p.waitForCommand()
 }
 
-// waitForCommand waits until the list has grown. It must follow every action.
+// waitForCommand waits until the transcript has another command. It must follow every action.
 func (p *player) waitForCommand() {
 	p.t.Helper()
 	p.waitFor("document.querySelectorAll('.transcript code:not(.dim)').length > %s", p.commands)
@@ -77,19 +79,19 @@ func (p *player) waitForLogs(want ...string) {
 	})
 }
 
-// wipe replaces the cluster with a new one, and returns the list of the old one.
+// wipe replaces the cluster with a new one, and returns the transcript of the old cluster.
 func (p *player) wipe() string {
 	p.t.Helper()
 	list := strings.Join(eval[[]string](p.page, "[...document.querySelectorAll('.transcript code')].map((e) => e.textContent)"), "\n")
-	p.t.Logf("the list is:\n%s", list)
+	p.t.Logf("the transcript is:\n%s", list)
 	if strings.Contains(list, "Incomplete") {
-		p.t.Error("the list of a new cluster claims to be incomplete")
+		p.t.Error("the transcript of a new cluster claims to be incomplete")
 	}
 	p.c.run("stop", "wipe", "start 5 --manual")
 	return list
 }
 
-// replay gives a list to a shell.
+// replay runs the commands of a transcript in a shell.
 func (p *player) replay(list string) {
 	p.t.Helper()
 	shell := exec.CommandContext(p.t.Context(), "sh", "-ec", strings.ReplaceAll(list, "bin/leasehold", program))
@@ -121,7 +123,7 @@ func TestFreePlay_ListsCommandsThatRepeatIt(t *testing.T) {
 	p.click("Cancel")
 	p.choose("n1", "Send all entries")
 	p.waitForText(".transcript", "fault heal f2 --server")
-	p.waitForText(".list", "bob") // who was told that the outcome is unknown
+	p.waitForText(".list", "bob") // bob holds the lease, although his response was outcome_unknown
 
 	p.do(chromedp.Reload())
 	p.waitForStatus("5 of 5 nodes up")
@@ -130,7 +132,7 @@ func TestFreePlay_ListsCommandsThatRepeatIt(t *testing.T) {
 	p.choose("n4", "Restart")
 	p.waitForStatus("5 of 5 nodes up")
 	p.elect("n2", 3)
-	p.waitForNode(p.c.node("n1"), "Leader") // of term 2
+	p.waitForNode(p.c.node("n1"), "Leader") // still the leader of term 2
 	p.choose("n1", "Acquire here…", "Send")
 	logs := []string{"1 2 2 2 2", "1 2 2 2 3 3", "1 2 2 2 3 3", "1 2 2 2 3 3", "1 2 2"}
 	p.waitForLogs(logs...)
@@ -179,7 +181,7 @@ func TestFreePlay_LetsTheShortestLogOverwriteFourOthers(t *testing.T) {
 	p.waitForLogs(logs...)
 }
 
-func TestLeftovers_AreNamedWithAWayBackAndAnotherAddress(t *testing.T) {
+func TestLeftoverFaults_AreShownWithARemedyAndAnotherAddress(t *testing.T) {
 	c := newScriptCluster(t, 3, steady...)
 	c.run("start 3 --manual", "timeout n2", "limit n2 3")
 	s := newStudent(t, c, c.node("n1").url)

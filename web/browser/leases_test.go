@@ -109,8 +109,9 @@ func TestLeases_SlotsShowTheirHoldersAndTheirQueue(t *testing.T) {
 	leader := c.leader()
 	var requests sync.WaitGroup
 	t.Cleanup(requests.Wait)
-	// ask sends an acquire, and waits until it is in the log. Without slots, it is exclusive.
-	ask := func(holder string, slots int) {
+	// enqueue sends an acquire that may wait, and waits until it is in the log. If slots is 0, the
+	// acquire is exclusive.
+	enqueue := func(holder string, slots int) {
 		body := map[string]any{"name": "db", "holder": holder, "ttl_ms": 600_000, "wait_ms": 600_000}
 		if slots > 0 {
 			body["slots"] = slots
@@ -127,9 +128,9 @@ func TestLeases_SlotsShowTheirHoldersAndTheirQueue(t *testing.T) {
 		l := c.readLease(name)
 		c.call("POST", "/v1/release", map[string]any{"name": name, "holder": l.Holder, "token": l.Token}, nil)
 	}
-	ask("alice", 1024)
-	ask("bob", 1024)
-	ask("carol", 0)
+	enqueue("alice", 1024)
+	enqueue("bob", 1024)
+	enqueue("carol", 0)
 	p := open(t, leader.url+"/#leases")
 	p.resize(1366, 768)
 	// compare waits until the cluster has these slots and waiters, and the page shows the cluster's data.
@@ -158,9 +159,9 @@ func TestLeases_SlotsShowTheirHoldersAndTheirQueue(t *testing.T) {
 
 	p.waitForText(`[id="lease:db"]`, "Shared – 2 slots in use 1 waiting") // before anything is selected
 	p.selectLease("db~2")
-	ask("dave", 1024)
-	ask("erin", 2)
-	ask("frank", 0)
+	enqueue("dave", 1024)
+	enqueue("erin", 2)
+	enqueue("frank", 0)
 	compare("slots-slot", 4, "db~1", "db~2")
 	p.checkAccessibility("a slot")
 	p.clickIn(".slots h3", "db")
@@ -168,7 +169,7 @@ func TestLeases_SlotsShowTheirHoldersAndTheirQueue(t *testing.T) {
 	release("db~1")
 	compare("slots-shared", 4, "db~2")
 	release("db~2")
-	ask("grace", 1024)
+	enqueue("grace", 1024)
 	compare("slots-writer", 4)
 	p.waitForText(".details dd", "carol")
 	release("db")

@@ -127,7 +127,8 @@ func keepRenewing(c *cluster, leases []renewal) *atomic.Int64 {
 	return &renewed
 }
 
-// taskTime is in milliseconds. On a busy machine, the wall time is much longer than the CPU time.
+// taskTime is the duration of a task in milliseconds. On a busy machine, the wall time is much longer
+// than the CPU time.
 type taskTime struct{ wall, cpu float64 }
 
 type traceEvent struct {

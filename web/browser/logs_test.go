@@ -99,7 +99,7 @@ func TestAppendPanel_ExplainsRejections(t *testing.T) {
 	waitForLastIndex(t, n4, 7)
 	c.run("limit n4 3", "partition n3,n4,n5", "timeout n4")
 	waitForLastIndex(t, n4, 9)
-	p.waitForText(".logs .foot", "The no-op that n3 appended in term 4 may replace it") // not n4, which leads now
+	p.waitForText(".logs .foot", "The no-op that n3 appended in term 4 may replace it") // n3 appended it, not the current leader n4
 	p.checkLogs(c, "diverged")
 
 	c.run("heal")

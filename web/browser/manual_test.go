@@ -19,7 +19,7 @@ func waitForLastIndex(t *testing.T, n *node, want uint64) {
 	})
 }
 
-func TestManualMode_IsDrivenByHand(t *testing.T) {
+func TestManualMode_IsControlledFromTheUI(t *testing.T) {
 	c := startScriptCluster(t, 3, steady...)
 	n1, n2, n3 := c.nodes[0], c.nodes[1], c.nodes[2]
 	token := c.acquire("jobs/nightly", "alice")

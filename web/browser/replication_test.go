@@ -110,7 +110,7 @@ func lastSeq(trace []traceRecord) uint64 {
 	return trace[len(trace)-1].Seq
 }
 
-// last returns the latest record that passes a test.
+// last returns the latest trace record for which test returns true.
 func (d nodeData) last(test func(traceRecord) bool) (traceRecord, bool) {
 	for _, r := range slices.Backward(d.trace) {
 		if test(r) {
@@ -124,7 +124,7 @@ func (d nodeData) last(test func(traceRecord) bool) (traceRecord, bool) {
 // nodes' own data. The nodes must run in lab mode. The row of a node that is down must be dimmed.
 func (p *page) matchesNodes(c *cluster) {
 	p.t.Helper()
-	bright := make(map[string]bool) // On a busy machine, late reports may never leave all rows undimmed at once.
+	bright := make(map[string]bool) // the rows that were seen undimmed; on a busy machine, they may never all be undimmed together
 	eventually(p.t, func() error {
 		shown, err := evaluate[shownLogs](p, readLogs)
 		if err != nil {
@@ -222,7 +222,7 @@ func (s shownLogs) comparePanel(nodes map[string]nodeData) error {
 	var c comparison
 	title := panelTitle.FindStringSubmatch(s.Title)
 	if title == nil {
-		for id, d := range nodes { // The notes of the first visit take the place of the panel.
+		for id, d := range nodes { // On a first visit, the introductory notes replace the panel.
 			c.holds(d.Role != "leader" || d.LastIndex == 3, "%s is a leader, but no panel is shown", id)
 		}
 		return errors.Join(c...)

@@ -15,7 +15,7 @@ import (
 
 var linger = flag.Duration("linger", 0, "how long the user waits at each step of a guided scenario")
 
-// linger plays a user who reads slowly, if the flag asks for that.
+// linger simulates a user who reads slowly, if the flag -linger is set.
 func (p *page) linger() {
 	for end := time.Now().Add(*linger); time.Now().Before(end); {
 		p.do(chromedp.Sleep(time.Second))
@@ -35,7 +35,7 @@ func (p *page) reachStep(step int) string {
 	return strings.Join(p.texts(".step-text > *"), ". ")
 }
 
-// startScenario clicks a scenario in the welcome or in the bar above the nodes.
+// startScenario clicks a scenario on the welcome screen or in the bar above the nodes.
 func (p *page) startScenario(name string) {
 	p.t.Helper()
 	p.waitForText(".pick, .welcome button", name)

@@ -12,7 +12,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// A student plays the scenarios that run in manual mode.
+// A student plays the guided scenarios that run in manual mode. At each step, the guide asks for a
+// prediction and then shows what the nodes did.
 type student struct {
 	*page
 	c *cluster
@@ -49,7 +50,8 @@ func (s *student) begin() {
 	s.term, s.index = status.Term, status.LastIndex
 }
 
-// shifted translates the terms (@2) and the indexes (#3) of a new cluster into those of this one.
+// shifted translates the placeholders in a text. @2 stands for term 2 and #3 for index 3 in a new
+// cluster. They are shifted by the term and index at which this scenario began.
 func (s *student) shifted(text string) string {
 	return regexp.MustCompile(`[@#]\d+`).ReplaceAllStringFunc(text, func(word string) string {
 		if word[0] == '@' {
@@ -59,12 +61,14 @@ func (s *student) shifted(text string) string {
 	})
 }
 
-// realNumbers replaces each number of the paper with the real number that follows it in parentheses.
+// realNumbers rewrites texts such as "entry 2 (14)", in which the guide shows a number from the Raft
+// paper followed by the real number. It keeps only the real number.
 func realNumbers(text string) string {
 	return regexp.MustCompile(`\d+ \((\d+)\)`).ReplaceAllString(text, "$1")
 }
 
-// checkFigure compares the beginning of a node's row with a log of the paper, which is given by its terms.
+// checkFigure checks that a node's row begins with the given terms, which are taken from a figure of
+// the Raft paper.
 func (s *student) checkFigure(id string, terms ...string) {
 	s.t.Helper()
 	got := eval[[]string](s.page, `[...document.querySelectorAll(%s)].map((cell) => cell.querySelector('text').textContent)`, ".log-row[data-node="+id+"] .cell")
@@ -73,7 +77,7 @@ func (s *student) checkFigure(id string, terms ...string) {
 	}
 }
 
-// step calls predict, and continues.
+// step calls predict, and then continues to the next step of the scenario.
 func (s *student) step(name, choice string, want ...string) {
 	s.t.Helper()
 	s.predict(name, choice, want...)
@@ -142,7 +146,7 @@ func (s *student) verify(sentence string) error {
 	return nil
 }
 
-// truths returns everything that the guide may say about a node.
+// truths returns every statement about a node that the node's own data supports.
 func (s *student) truths(id string) (truths []string) {
 	add := func(format string, args ...any) { truths = append(truths, fmt.Sprintf(format, args...)) }
 	var d nodeData

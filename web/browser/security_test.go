@@ -164,7 +164,8 @@ func TestOtherOrigin_CannotControlNodesOrReadTheTrace(t *testing.T) {
 		}
 	}
 
-	// The same requests succeed from the origin of a member, so only the origin was at fault.
+	// The same requests succeed from the origin of a member, so the origin was the only reason for the
+	// refusals.
 	p.navigate(c.node("n2").url)
 	if status := fetch("/v1/trace", nil); status != http.StatusOK {
 		t.Errorf("a member's page reads the trace with status %d", status)
