@@ -18,6 +18,11 @@ import (
 //
 // The reordering uses the command's flag definitions, because only they say whether the word after
 // a flag is its value. A word after "--" is never a flag.
+//
+// The library's help command knows neither subcommands nor a command that prints its own help. A
+// request for help therefore always goes to the command itself:
+//
+//	help register put   →   register put --help
 
 // runsCommand lists the commands that run another command. For them, "--" also separates the lease
 // name from that command.
@@ -38,6 +43,10 @@ func interspersed(app *urfave.App, args []string) ([]string, error) {
 	}
 	// Global flags take no values, so the first word without a dash is the command.
 	commands, at := app.Commands, 0
+	wantsHelp := len(args) > 1 && isHelpCommand(args[1])
+	if wantsHelp {
+		at++
+	}
 	var command *urfave.Command
 	var path []string
 	for at+1 < len(args) {
@@ -52,6 +61,9 @@ func interspersed(app *urfave.App, args []string) ([]string, error) {
 		}
 		command, commands, at = commands[next], commands[next].Subcommands, at+1
 		path = append(path, command.Name)
+	}
+	if command != nil && wantsHelp {
+		return slices.Concat(args[:1], path, []string{"--help"}), nil
 	}
 	if command == nil || command.SkipFlagParsing {
 		return args, nil
@@ -113,6 +125,9 @@ func isFlag(word string) bool { return len(word) > 1 && word[0] == '-' }
 func isHelp(word string) bool {
 	return word == "--help" || word == "-help" || word == "-h" || word == "--h"
 }
+
+// isHelpCommand reports whether word, in the place of a command, asks for help.
+func isHelpCommand(word string) bool { return word == "help" || word == "h" || isHelp(word) }
 
 // findFlag returns the flag that a word such as "--ttl" names, or nil if the command has no such flag.
 func findFlag(command *urfave.Command, word string) urfave.Flag {

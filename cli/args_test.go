@@ -35,7 +35,7 @@ func TestInterspersed_PutsFlagsBeforeArguments(t *testing.T) {
 		{"get NAME --help", "get --help"},
 		{"get NAME -h --json", "get --help"},
 		{"acquire --value -h NAME", "acquire --value -h -- NAME"},
-		{"help get", "help get"},
+		{"help get", "get --help"},
 		{"--version", "--version"},
 		{"nosuch NAME --json", "nosuch NAME --json"},
 		{"get NAME --js --generate-bash-completion", "get NAME --js --generate-bash-completion"},

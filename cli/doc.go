@@ -1,6 +1,6 @@
 // Package cli implements the leasehold command line. It parses flags, calls package client, and
 // prints tables or JSON. Each top-level command is defined in a file that is named after it, and is
-// listed in program.app. Start reading at get.go, which is a short model for a new command. The
+// listed in program.commands. Start reading at get.go, which is a short model for a new command. The
 // packages under internal implement the larger commands for labs, exercises and conformance tests.
 //
 //	Main ──▶ program.run ──▶ interspersed ──▶ urfave/cli ──▶ the command's action

@@ -34,7 +34,6 @@ func (p *program) exerciseCommand() *urfave.Command {
 	f := new(exerciseFlags)
 	return &urfave.Command{
 		Name:      "exercise",
-		Category:  labs,
 		Usage:     "check your solution of a programming exercise under faults",
 		UsageText: "leasehold exercise [--in LANGUAGE] [--stage NAME] [--seed N] [--hint] [--verbose] [--json] [NUMBER [DIR]]",
 		Description: `Without NUMBER, the command lists the exercises. examples/exercises/README.md describes them, and

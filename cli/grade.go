@@ -24,7 +24,6 @@ func (p *program) gradeCommand() *urfave.Command {
 	f := new(gradeFlags)
 	return &urfave.Command{
 		Name:      "grade",
-		Category:  labs,
 		Usage:     "grade the labs and exercises of a class",
 		UsageText: "leasehold grade [--run] [--csv | --json] DIR…",
 		Description: `Each DIR is the submission of one student, and is named after the student. A submission is

@@ -25,7 +25,6 @@ func (p *program) holdCommand() *urfave.Command {
 	f := &holdFlags{access: newAccess(), ttl: defaultTTL, work: 300}
 	return &urfave.Command{
 		Name:      "hold",
-		Category:  labs,
 		Usage:     "hold a lease and print what the holder believes",
 		UsageText: "leasehold hold [--ttl DURATION] [--wait DURATION] [--holder HOLDER] [--for DURATION] [--count REGISTER [--work DURATION] [--unfenced]] NAME",
 		Description: `Acquires the lease, renews it, and prints a line whenever the holder learns something. The

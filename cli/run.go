@@ -63,6 +63,33 @@ func (p *program) run(ctx context.Context, args []string) error {
 	return err
 }
 
+// appHelp is the template of "leasehold --help". Unlike the library's template, it puts examples and
+// the commands before the description. It omits the library's help command, which is in no group.
+const appHelp = `{{.Name}} - {{.Usage}}
+
+EXAMPLES:
+   leasehold cluster start                           # start three nodes on this machine
+   leasehold acquire --holder alice --ttl 1h jobs/a  # acquire a lease for one hour
+   leasehold cluster kill leader                     # crash the leader; alice keeps her lease
+
+USAGE:
+   leasehold COMMAND [OPTION…] [ARGUMENT…]
+   leasehold help COMMAND
+
+COMMANDS:{{range .VisibleCategories}}{{if .Name}}
+   {{.Name}}:{{range .VisibleCommands}}
+     {{.Name | printf "%-15s"}} {{.Usage}}{{end}}{{end}}{{end}}
+
+DESCRIPTION:
+   {{wrap .Description 3}}
+
+GLOBAL OPTIONS:{{range .VisibleFlags}}
+   {{.}}{{end}}
+
+VERSION:
+   {{.Version}}
+`
+
 func (p *program) app() *urfave.App {
 	app := &urfave.App{
 		Name:  "leasehold",
@@ -72,13 +99,8 @@ func (p *program) app() *urfave.App {
 or expiry. Each grant has a fencing token, a number that is higher than all earlier
 tokens. A database can use the token to reject the writes of an earlier holder.
 
-Run "leasehold COMMAND --help" for the details of a command. Write a DURATION with its unit, as
-in 500ms, 10s or 1m30s. To turn off a flag that takes no value, write --FLAG=false.
-
-Control characters and invisible formatting characters in text from a file or a server are
-printed as escape sequences, such as \u001b. With --json, a JSON parser restores the original
-text. The output of a command under exec or elect is never changed, and neither is a backup
-that you send to a pipe or a file.
+Write a DURATION with its unit, as in 500ms, 10s or 1m30s. To turn off a flag that takes no
+value, write --FLAG=false.
 
 Exit codes:
   0      success
@@ -90,23 +112,55 @@ Exit codes:
   128+n  ended by signal n
 The commands exec, elect, serve, torture, conformance and exercise have exit codes of their
 own, which their help lists.`,
-		Version: version(),
-		Commands: []*urfave.Command{
-			p.serveCommand(p.serve),
+		Version:               version(),
+		Commands:              p.commands(),
+		CustomAppHelpTemplate: appHelp,
+		EnableBashCompletion:  true,
+		ErrWriter:             p.stderr,
+		Action:                p.noCommand,
+		// The library's default handler would exit the process. program.run reports errors instead.
+		ExitErrHandler: func(*urfave.Context, error) {},
+		OnUsageError: func(_ *urfave.Context, err error, _ bool) error {
+			return &usageError{message: plainFlagError(err)}
+		},
+	}
+	for _, c := range app.Commands {
+		configure(c)
+	}
+	return app
+}
+
+// commands returns all top-level commands. The hidden commands at the end are in no group.
+func (p *program) commands() []*urfave.Command {
+	return slices.Concat(
+		group("Get started",
 			p.clusterCommand(),
-			p.gatewayCommand(),
+			p.statusCommand(),
+		),
+		group("Hold leases",
 			p.acquireCommand(),
 			p.renewCommand(),
 			p.releaseCommand(),
-			p.revokeCommand(),
+			p.execCommand(),
+			p.electCommand(),
 			p.getCommand(),
 			p.listCommand(),
 			p.watchCommand(),
 			p.requestsCommand(),
 			p.registerCommand(),
-			p.execCommand(),
-			p.electCommand(),
-			p.statusCommand(),
+			p.revokeCommand(),
+		),
+		group("Labs",
+			p.faultCommand(),
+			p.exerciseCommand(),
+			p.gradeCommand(),
+			p.holdCommand(),
+			p.timelineCommand(),
+			p.stopwatchCommand(),
+		),
+		group("Operate a cluster",
+			p.serveCommand(p.serve),
+			p.gatewayCommand(),
 			p.membersCommand(),
 			p.transferCommand(),
 			p.inspectCommand(),
@@ -115,32 +169,24 @@ own, which their help lists.`,
 			p.keyCommand(),
 			p.certCommand(),
 			p.logLevelCommand(),
-			p.faultCommand(),
+			p.versionCommand(),
+		),
+		group("Test and measure",
 			p.benchCommand(),
 			p.tortureCommand(),
 			p.conformanceCommand(),
-			p.exerciseCommand(),
-			p.gradeCommand(),
-			p.holdCommand(),
-			p.timelineCommand(),
-			p.stopwatchCommand(),
-			p.versionCommand(),
-			p.controlCommand(),
-		},
-		EnableBashCompletion: true,
-		ErrWriter:            p.stderr,
-		Action:               p.noCommand,
-		// The library's default handler would exit the process. program.run reports errors instead.
-		ExitErrHandler: func(*urfave.Context, error) {},
-		OnUsageError: func(_ *urfave.Context, err error, _ bool) error {
-			return &usageError{message: plainFlagError(err)}
-		},
+		),
+		[]*urfave.Command{p.controlCommand()},
+		p.helperCommands(),
+	)
+}
+
+// group lists commands under a heading of the help, which sorts the headings alphabetically.
+func group(heading string, commands ...*urfave.Command) []*urfave.Command {
+	for _, c := range commands {
+		c.Category = heading
 	}
-	app.Commands = append(app.Commands, p.helperCommands()...)
-	for _, c := range app.Commands {
-		configure(c)
-	}
-	return app
+	return commands
 }
 
 // configure applies the settings that a command and its subcommands do not inherit from the app.
@@ -169,7 +215,7 @@ func (p *program) noCommand(c *urfave.Context) error {
 	if name := c.Args().First(); name != "" {
 		return &usageError{message: plain.Sprintf("%s", unknownCommand(name, c.App.Commands))}
 	}
-	urfave.HelpPrinter(p.stderr, urfave.AppHelpTemplate, c.App)
+	urfave.HelpPrinter(p.stderr, appHelp, c.App)
 	plain.Fprintf(p.stderr, "\n")
 	return &usageError{message: "a command is missing"}
 }
@@ -198,6 +244,3 @@ func (f sharedFlag) Apply(set *flag.FlagSet) error {
 
 // GetDefaultText suppresses "(default: false)", which the library omits only for its own flag type.
 func (f sharedFlag) GetDefaultText() string { return "" }
-
-// labs is the heading under which the help lists the commands for labs.
-const labs = "Labs"

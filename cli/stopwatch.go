@@ -25,7 +25,6 @@ func (p *program) stopwatchCommand() *urfave.Command {
 	f := &stopwatchFlags{access: newAccess(), heartbeatTimeout: millis(cluster.DefaultConfig().HeartbeatTimeout.Milliseconds())}
 	return &urfave.Command{
 		Name:      "stopwatch",
-		Category:  labs,
 		Usage:     "measure how long the cluster is unavailable when the leader fails",
 		UsageText: "leasehold stopwatch [--outages N] [--for DURATION] [--heartbeat-timeout DURATION] [--json]",
 		Description: `Every 2 ms, sends the leader a request that needs a quorum. When the leader stops serving,

@@ -29,7 +29,6 @@ func (p *program) timelineCommand() *urfave.Command {
 	f := &timelineFlags{access: newAccess()}
 	return &urfave.Command{
 		Name:      "timeline",
-		Category:  labs,
 		Usage:     "draw who held a lease, and who believed that they held it",
 		UsageText: "leasehold timeline [--svg FILE] [--mermaid FILE] [--name LEASE] [--since INDEX] HOLD.jsonl…",
 		Description: `Combines the output of several "leasehold hold --json" commands with the events in the
