@@ -8,6 +8,12 @@ ignore (
 	./web/node_modules
 )
 
+// raft-boltdb stays at v2.3.0 and raft-wal at v0.4.1. Their next versions, v2.3.1 and v0.4.2, import
+// go-metrics/compat, but hashicorp/raft v1.8.0 requires go-metrics v0.7.0, which lacks that package.
+//
+// These two stores also bring in obsolete modules, which vulnerability scanners may report:
+// armon/go-metrics, boltdb/bolt and three modules of coreos. Of coreos/etcd, only the package
+// fileutil is imported.
 require (
 	github.com/KimMachineGun/automemlimit v1.0.2
 	github.com/anishathalye/porcupine v1.3.1
