@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"leasehold/cluster"
+	"leasehold/httpapi/wire"
 )
 
 // The response to a list request can be large even though the number of items is limited, because
@@ -16,7 +17,8 @@ import (
 
 // listResponse returns a response that contains a list. envelope is the body without the items: the
 // items are inserted into the first empty array of its JSON. retained is the number of bytes that
-// the iterator keeps in memory. An error from the iterator aborts the response.
+// the iterator keeps in memory. An error from the iterator aborts the response. The iterator may
+// reuse an item after it has yielded that item.
 func listResponse(envelope any, items iter.Seq2[any, error], retained int, at position) response {
 	encode := func(w io.Writer) error {
 		b := new(bytes.Buffer)
@@ -31,8 +33,11 @@ func listResponse(envelope any, items iter.Seq2[any, error], retained int, at po
 			}
 			b.WriteString(separator)
 			separator = ","
-			encodeJSON(b, item)
-			b.Truncate(b.Len() - len("\n"))
+			if l, ok := item.(*wire.Lease); ok {
+				writeLease(b, l)
+			} else {
+				writeValue(b, item)
+			}
 			if b.Len() >= writePiece {
 				if _, err := b.WriteTo(w); err != nil {
 					return err
@@ -46,12 +51,20 @@ func listResponse(envelope any, items iter.Seq2[any, error], retained int, at po
 	return response{encode: encode, retained: retained, contentType: "application/json", at: at}
 }
 
+// writeValue appends a JSON value without a newline.
+func writeValue(b *bytes.Buffer, value any) {
+	encodeJSON(b, value)
+	b.Truncate(b.Len() - len("\n"))
+}
+
 // viewsResponse is listResponse for views of the state machine. The views share their strings with
 // the state machine, so only the slice counts as retained memory.
 func viewsResponse[View, Item any](envelope any, views []View, render func(View) Item, at position) response {
 	items := func(yield func(any, error) bool) {
+		var item Item
 		for _, view := range views {
-			if !yield(render(view), nil) {
+			item = render(view)
+			if !yield(&item, nil) {
 				return
 			}
 		}

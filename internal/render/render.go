@@ -206,5 +206,15 @@ func WallTime(ms int64) string {
 	if ms == 0 {
 		return ""
 	}
-	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z07:00")
+	// Package time formats RFC3339 much faster than any other layout, but that layout has no fraction.
+	t := time.UnixMilli(ms).UTC()
+	text := t.AppendFormat(make([]byte, 0, 32), time.RFC3339)
+	text = text[:len(text)-len("Z")]
+	fraction := t.Nanosecond() / 1e6
+	return string(append(text, '.', digit(fraction/100), digit(fraction/10), digit(fraction), 'Z'))
+}
+
+// digit returns the last decimal digit of n.
+func digit(n int) byte {
+	return '0' + byte(n%10)
 }
