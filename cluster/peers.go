@@ -269,8 +269,19 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 			}
 			l.failed(p.node, err)
 		}
-		timer.Reset(probeInterval)
+		timer.Reset(pauseAfterProbe(asked))
 	}
+}
+
+// pauseAfterProbe returns the time until a link's next probe. On a fast link, the pause ends at a
+// multiple of probeInterval, so that an idle node wakes only once for the probes of all links. A slow
+// link gets the whole interval, in which the peer can catch up (see contact.behind).
+func pauseAfterProbe(asked time.Time) time.Duration {
+	now := time.Now()
+	if now.Sub(asked) > probeInterval/10 {
+		return probeInterval
+	}
+	return now.Truncate(probeInterval).Add(probeInterval).Sub(now)
 }
 
 // failed handles a probe that got no response. If the peer refuses this node, the operator must
