@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares leasehold with etcd and ZooKeeper on this machine, and prints two Markdown tables:
-# operations per second, and the outage after the leader fails. A run takes 12 minutes, and longer
+# operations per second, and the outage after the leader fails. A run takes about 10 minutes, and longer
 # the first time because it builds etcd. Keep the machine otherwise idle.
 #
 # Environment variables, with their defaults:
@@ -9,6 +9,10 @@
 #   BASELINE   a second leasehold binary to compare with the current one (none)
 #   NODES      the size of each cluster ("3")
 #   TLS        1 runs leasehold and the baseline with TLS; the other systems never use it ("0")
+#   SEPARATE   1 gives each client its own connections, like a separate program ("0")
+#   FLUSH      a time that is added to every flush, such as 2ms; needs strace (none)
+#   RTT        a time that is added to every round trip between nodes (none);
+#              neither delay works with zookeeper, crash or freeze
 #   ROUNDS     the number of times each system is measured ("3")
 #   WORKS      the workloads, see bench/peers/doc.go ("cycle renew queue crash freeze")
 #   CLIENTS    the client counts for cycle and renew, one run each ("1 64 256");
@@ -25,6 +29,8 @@ peers=${PEERS:-etcd zookeeper leasehold}
 nodes=${NODES:-3}
 [[ $nodes =~ ^[3-9]$ ]] || die "invalid NODES \"$nodes\": must be a number from 3 to 9"
 [[ ${TLS:-0} == [01] ]] || die "invalid TLS \"$TLS\": must be 0 or 1"
+[[ ${SEPARATE:-0} == [01] ]] || die "invalid SEPARATE \"$SEPARATE\": must be 0 or 1"
+[[ -z ${FLUSH:-} ]] || command -v strace >/dev/null || die "FLUSH needs strace, which exists only on Linux. Install it (sudo apt-get install strace)."
 [[ -z ${BASELINE:-} || (-f $BASELINE && -x $BASELINE) ]] || die "BASELINE is set to $BASELINE, which is not an executable file"
 [[ ${BASELINE:-/} == /* ]] || BASELINE=$PWD/$BASELINE
 
@@ -61,4 +67,5 @@ tell_if_in_memory "$repo/data" >&2
 port=$(free_base_port $((3 * nodes)))
 exec "$repo/bin/peers" -etcd "$etcd" -zookeeper "$zookeeper" -leasehold "$binary" -port "$port" -dir "$repo/data" \
   -peers "$peers" -nodes "$nodes" -tls="${TLS:-0}" ${BASELINE:+-baseline "$BASELINE"} ${BUSY:+-busy "$BUSY"} ${TRIALS:+-trials "$TRIALS"} \
+  -separate="${SEPARATE:-0}" ${FLUSH:+-flush "$FLUSH"} ${RTT:+-rtt "$RTT"} \
   ${ROUNDS:+-rounds "$ROUNDS"} ${WORKS:+-works "$WORKS"} ${CLIENTS:+-clients "$CLIENTS"} ${DURATION:+-duration "$DURATION"}

@@ -10,9 +10,11 @@
 // second. Every peer is measured in every round, so a machine that slows down affects all peers.
 // Other load on the machine changes the ratios between the peers as well as the rates.
 //
-// The clients are goroutines of one program and use each peer's usual Go client. leasehold clients
-// share requests, etcd clients share a connection, and each ZooKeeper client has its own
-// connection. The nodes use their default settings, and all of them fsync before they respond.
+// The clients are goroutines of one program and use each peer's usual Go client. By default,
+// leasehold clients share requests, etcd clients share a connection, and each ZooKeeper client has
+// its own connection. With -separate they share nothing, except in a failover. The nodes use their
+// default settings, and all of them fsync before they respond. delay.go can slow down their disks and
+// the links between them.
 //
 // # Differences between the workloads
 //

@@ -16,16 +16,19 @@ type etcd struct {
 
 func (etcd) String() string { return "etcd" }
 
+func (etcd) nodePort() int { return forNodes }
+
 func (e etcd) command(ports ports, node int, dir string) ([]string, error) {
 	var cluster []string
-	for i, address := range ports.addresses(forNodes) {
+	advertised := ports.advertised(e)
+	for i, address := range advertised {
 		cluster = append(cluster, fmt.Sprintf("n%d=http://%s", i+1, address))
 	}
 	clients, peers := "http://"+ports.address(node, forClients), "http://"+ports.address(node, forNodes)
 	return []string{
 		e.program, "--name", fmt.Sprint("n", node+1), "--data-dir", dir, "--log-level", "warn",
 		"--listen-client-urls", clients, "--advertise-client-urls", clients,
-		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers,
+		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", "http://" + advertised[node],
 		"--initial-cluster", strings.Join(cluster, ","),
 	}, nil
 }

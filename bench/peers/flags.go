@@ -16,6 +16,8 @@ import (
 type comparison struct {
 	peers    []peer // in the order of the columns
 	ports    ports
+	delays   delays
+	separate bool // each client has its own instance of the client library
 	works    []work
 	faults   []fault
 	busy     []int // numbers of clients that work during a fault
@@ -36,6 +38,9 @@ func parse(flags *flag.FlagSet, args []string) (c comparison, err error) {
 	useTLS := flags.Bool("tls", false, "run leasehold and the baseline with TLS")
 	flags.IntVar(&c.ports.nodes, "nodes", 3, "`number` of nodes in each cluster")
 	flags.IntVar(&c.ports.base, "port", 20000, "base `port`; the three ports per node that follow it must be free")
+	flags.DurationVar(&c.delays.flush, "flush", 0, "time that is added to every flush; needs strace")
+	flags.DurationVar(&c.delays.roundTrip, "rtt", 0, "time that is added to every round trip between nodes")
+	flags.BoolVar(&c.separate, "separate", false, "give each client its own connections, like a separate program")
 	names := flags.String("works", "cycle renew queue crash freeze", "`names` of the workloads")
 	clients := flags.String("clients", "1 64 256", "`numbers` of clients in cycle and renew; queue always uses 8 and 64")
 	busy := flags.String("busy", "1", "`numbers` of busy clients in crash and freeze")
@@ -51,18 +56,24 @@ func parse(flags *flag.FlagSet, args []string) (c comparison, err error) {
 		return c, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case c.rounds < 1 || c.trials < 1 || c.measured <= 0:
 		return c, errors.New("rounds, trials and duration must be positive")
+	case c.delays.flush < 0 || c.delays.roundTrip < 0:
+		return c, errors.New("flush and rtt must not be negative")
 	case c.ports.nodes < 3:
 		return c, fmt.Errorf("invalid number of nodes %d: must be at least 3", c.ports.nodes)
 	}
 	if *useTLS {
 		c.certs = filepath.Join(c.dir, "peers.certs."+rand.Text())
 	}
-	c.peers, err = choosePeers(list(*peers), etcd{*etcdProgram}, zookeeper{*classpath}, leasehold{currentName, c.program, c.certs})
+	c.ports.relayed = c.delays.roundTrip > 0
+	current := leasehold{name: currentName, program: c.program, certs: c.certs, direct: c.ports.relayed}
+	c.peers, err = choosePeers(list(*peers), etcd{*etcdProgram}, zookeeper{*classpath}, current)
 	if err != nil {
 		return c, err
 	}
 	if *baseline != "" {
-		c.peers = append(c.peers, leasehold{baselineName, *baseline, c.certs})
+		other := current
+		other.name, other.program = baselineName, *baseline
+		c.peers = append(c.peers, other)
 	}
 	if c.busy, err = parseCounts(*busy, 0); err != nil {
 		return c, err
@@ -71,8 +82,27 @@ func parse(flags *flag.FlagSet, args []string) (c comparison, err error) {
 	if err != nil {
 		return c, err
 	}
-	c.works, c.faults, err = chooseWorks(list(*names), counts)
-	return c, err
+	if c.works, c.faults, err = chooseWorks(list(*names), counts); err != nil {
+		return c, err
+	}
+	return c, c.checkDelays()
+}
+
+func (c comparison) checkDelays() error {
+	switch {
+	case c.delays == delays{}:
+		return nil
+	case len(c.faults) > 0:
+		return errors.New("crash and freeze cannot be measured with delays, because the means of delaying would affect the gap")
+	case slices.ContainsFunc(c.peers, isZooKeeper):
+		return errors.New("only etcd and leasehold can be measured with delays")
+	}
+	return nil
+}
+
+func isZooKeeper(p peer) bool {
+	_, ok := p.(zookeeper)
+	return ok
 }
 
 // list splits text at spaces and commas.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 
 	api "leasehold/client"
 	"leasehold/httpapi/wire"
@@ -26,9 +25,13 @@ type leasehold struct {
 	name    string
 	program string
 	certs   string // directory that createCerts has filled; empty without TLS
+	// direct keeps the clients from learning the addresses of the members, which are those of relays.
+	direct bool
 }
 
 func (l leasehold) String() string { return l.name }
+
+func (leasehold) nodePort() int { return forClients }
 
 // createCerts writes a CA, and one certificate that all nodes share, into dir.
 func createCerts(program, dir string) error {
@@ -39,8 +42,12 @@ func createCerts(program, dir string) error {
 }
 
 func (l leasehold) command(ports ports, node int, dir string) ([]string, error) {
-	members := localcluster.Consecutive(ports.base, ports.nodes) // these are the ports for clients
-	args := slices.Concat([]string{l.program}, localcluster.ServeArgs(members[node], dir, members), []string{"--log-level", "warn"})
+	var members localcluster.Members
+	for i, address := range ports.advertised(l) {
+		members = append(members, localcluster.Member{ID: fmt.Sprint("n", i+1), Address: address})
+	}
+	args := append([]string{l.program}, localcluster.ServeArgs(members[node], dir, members)...)
+	args = append(args, "--bind", ports.address(node, forClients), "--log-level", "warn")
 	if l.certs != "" {
 		args = append(args, "--tls-ca", filepath.Join(l.certs, "ca.pem"),
 			"--tls-cert", filepath.Join(l.certs, "127.0.0.1.pem"), "--tls-key", filepath.Join(l.certs, "127.0.0.1-key.pem"))
@@ -49,7 +56,7 @@ func (l leasehold) command(ports ports, node int, dir string) ([]string, error) 
 }
 
 func (l leasehold) config(servers ...string) (api.Config, error) {
-	config := api.Config{Servers: servers}
+	config := api.Config{Servers: servers, DisableDiscovery: l.direct}
 	if l.certs != "" {
 		ca, err := os.ReadFile(filepath.Join(l.certs, "ca.pem"))
 		if err != nil {

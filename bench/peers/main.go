@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -53,11 +54,26 @@ func (c comparison) measureAll(ctx context.Context) (results, error) {
 // measure starts a new cluster of a peer and runs all workloads. The faults come last, so that the
 // leases that they leave behind do not affect the rates.
 func (c comparison) measure(ctx context.Context, p peer, found results) error {
-	ctx, cluster := start(ctx, p, c.ports, c.dir)
+	measured := p
+	if c.delays.flush > 0 {
+		measured = slowDisk{measured, c.delays.flush}
+	}
+	ctx, cluster := start(ctx, measured, c.ports, c.dir)
 	defer cluster.stop()
-	servers := c.ports.addresses(forClients)
+	if c.ports.relayed {
+		if err := cluster.startRelays(c.delays.roundTrip / 2); err != nil {
+			return err
+		}
+	}
+	servers, err := c.chooseServers(ctx, cluster)
+	if err != nil {
+		return err
+	}
 	if err := warmUp(ctx, p, servers); err != nil {
 		return err
+	}
+	if c.separate {
+		p = separately{p}
 	}
 	for _, w := range c.works {
 		for _, clients := range w.clients {
@@ -86,6 +102,16 @@ func (c comparison) measure(ctx context.Context, p peer, found results) error {
 	return nil
 }
 
+// chooseServers waits until the cluster is healthy, and returns the addresses for the clients. On slow
+// links that is only the leader's address, because a follower of etcd would add a round trip.
+func (c comparison) chooseServers(ctx context.Context, cluster *cluster) ([]string, error) {
+	leader, err := cluster.awaitHealthy(ctx)
+	if c.ports.relayed {
+		return []string{c.ports.address(leader, forClients)}, err
+	}
+	return c.ports.addresses(forClients), err
+}
+
 // record logs a measurement, and keeps it unless it failed.
 func (r results) record(of cell, value float64, err error) {
 	if err != nil {
@@ -96,18 +122,15 @@ func (r results) record(of cell, value float64, err error) {
 	r[of] = append(r[of], value)
 }
 
-// warmUp waits until the cluster serves requests, and then keeps it busy long enough for
-// ZooKeeper's JVM to compile its hot code. For fairness, every peer gets the same warm-up.
+// warmUp keeps the cluster busy for a while. ZooKeeper needs longest, because its JVM must compile
+// the hot code.
 func warmUp(ctx context.Context, p peer, servers []string) error {
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		_, err := run(ctx, p, servers, works[0], 64, 12*time.Second)
-		switch {
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case err == nil:
-			return nil
-		case time.Now().After(deadline):
-			return fmt.Errorf("%s is not available: %w", p, err)
-		}
+	duration := time.Second
+	if isZooKeeper(p) {
+		duration = 12 * time.Second
 	}
+	if _, err := run(ctx, p, servers, works[0], 64, duration); err != nil {
+		return fmt.Errorf("%s is not available: %w", p, cmp.Or(context.Cause(ctx), err))
+	}
+	return nil
 }

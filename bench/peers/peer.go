@@ -13,9 +13,11 @@ type peer interface {
 	String() string
 	// command returns the command line of a node, counted from 0. The node keeps its files in dir.
 	command(ports ports, node int, dir string) ([]string, error)
-	// connect opens count clients. When ctx ends, the clients stop, even if they are blocked in a
-	// call.
+	// connect opens count clients, which share their connections if the client library can do that.
+	// When ctx ends, the clients stop, even if they are blocked in a call.
 	connect(ctx context.Context, servers []string, count int) ([]client, error)
+	// nodePort returns the use of the port on which a node listens for the other nodes.
+	nodePort() int
 	// status returns what one server reports about itself.
 	status(ctx context.Context, server string) (status, error)
 }
@@ -39,6 +41,8 @@ const ttl = 30 * time.Second
 type ports struct {
 	base  int // the assigned ports start at base+1
 	nodes int
+	// relayed says that the nodes reach each other through relays (delay.go).
+	relayed bool
 }
 
 // These are the uses of a node's ports. A leasehold node uses its client port for all traffic.
@@ -46,11 +50,20 @@ const (
 	forClients = iota
 	forNodes
 	forElections
+	forRelay = forElections // Only ZooKeeper has a port for elections, and it cannot use relays.
 )
 
 func (p ports) port(node, use int) int { return p.base + 1 + p.nodes*use + node }
 
 func (p ports) address(node, use int) string { return fmt.Sprintf("127.0.0.1:%d", p.port(node, use)) }
+
+// advertised returns the addresses at which the nodes of a peer reach each other.
+func (p ports) advertised(by peer) []string {
+	if p.relayed {
+		return p.addresses(forRelay)
+	}
+	return p.addresses(by.nodePort())
+}
 
 // addresses returns the address of every node for one use.
 func (p ports) addresses(use int) (all []string) {
@@ -71,4 +84,17 @@ func open(count int, one func() (client, error)) ([]client, error) {
 		})
 	}
 	return clients, g.Wait()
+}
+
+// separately is a peer whose clients share nothing, like separate programs.
+type separately struct{ peer }
+
+func (s separately) connect(ctx context.Context, servers []string, count int) ([]client, error) {
+	return open(count, func() (client, error) {
+		clients, err := s.peer.connect(ctx, servers, 1)
+		if err != nil {
+			return nil, err
+		}
+		return clients[0], nil
+	})
 }

@@ -19,6 +19,8 @@ type fake struct {
 
 func (fake) String() string { return "fake" }
 
+func (fake) nodePort() int { return forNodes }
+
 func (f fake) command(ports, int, string) ([]string, error) {
 	return []string{"sh", "-c", f.script}, nil
 }

@@ -20,6 +20,8 @@ type zookeeper struct {
 
 func (zookeeper) String() string { return "ZooKeeper" }
 
+func (zookeeper) nodePort() int { return forNodes }
+
 // command gives the node the same heap size as ZooKeeper's own start script. It sets
 // maxClientCnxns=0, because by default a node accepts only 60 connections from one address.
 func (z zookeeper) command(ports ports, node int, dir string) ([]string, error) {
