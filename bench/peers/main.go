@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -102,14 +101,14 @@ func (c comparison) measure(ctx context.Context, p peer, found results) error {
 	return nil
 }
 
-// chooseServers waits until the cluster is healthy, and returns the addresses for the clients. On slow
-// links that is only the leader's address, because a follower of etcd would add a round trip.
+// chooseServers returns the addresses for the clients. On slow links that is only the leader's
+// address, because a follower of etcd would add a round trip.
 func (c comparison) chooseServers(ctx context.Context, cluster *cluster) ([]string, error) {
-	leader, err := cluster.awaitHealthy(ctx)
-	if c.ports.relayed {
-		return []string{c.ports.address(leader, forClients)}, err
+	if !c.ports.relayed {
+		return c.ports.addresses(forClients), nil
 	}
-	return c.ports.addresses(forClients), err
+	leader, err := cluster.awaitHealthy(ctx)
+	return []string{c.ports.address(leader, forClients)}, err
 }
 
 // record logs a measurement, and keeps it unless it failed.
@@ -122,15 +121,22 @@ func (r results) record(of cell, value float64, err error) {
 	r[of] = append(r[of], value)
 }
 
-// warmUp keeps the cluster busy for a while. ZooKeeper needs longest, because its JVM must compile
-// the hot code.
+// warmUp waits until the cluster serves requests, and then keeps it busy for a while. ZooKeeper needs
+// longest, because its JVM must compile the hot code.
 func warmUp(ctx context.Context, p peer, servers []string) error {
 	duration := time.Second
 	if isZooKeeper(p) {
 		duration = 12 * time.Second
 	}
-	if _, err := run(ctx, p, servers, works[0], 64, duration); err != nil {
-		return fmt.Errorf("%s is not available: %w", p, cmp.Or(context.Cause(ctx), err))
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		_, err := run(ctx, p, servers, works[0], 64, duration)
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err == nil:
+			return nil
+		case time.Now().After(deadline):
+			return fmt.Errorf("%s is not available: %w", p, err)
+		}
 	}
-	return nil
 }
