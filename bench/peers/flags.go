@@ -88,14 +88,15 @@ func parse(flags *flag.FlagSet, args []string) (c comparison, err error) {
 	return c, c.checkDelays()
 }
 
+// checkDelays refuses what the delays would distort. For example, a relay would hide a crash.
 func (c comparison) checkDelays() error {
 	switch {
 	case c.delays == delays{}:
 		return nil
 	case len(c.faults) > 0:
-		return errors.New("crash and freeze cannot be measured with delays, because the means of delaying would affect the gap")
+		return errors.New("crash and freeze cannot be measured with delays; set WORKS='cycle renew queue'")
 	case slices.ContainsFunc(c.peers, isZooKeeper):
-		return errors.New("only etcd and leasehold can be measured with delays")
+		return errors.New("only etcd and leasehold can be measured with delays; set PEERS='etcd leasehold'")
 	}
 	return nil
 }
