@@ -100,7 +100,7 @@ func (c *cluster) serveGateway([]string) error {
 	go func() {
 		defer cancel()
 		hasPIDFile := func(node string) bool { return exists(c.path(node + ".pid")) }
-		for slices.ContainsFunc(possibleNodes, hasPIDFile) && c.sleep(time.Second) {
+		for slices.ContainsFunc(possibleNodes, hasPIDFile) && c.sleep(100*time.Millisecond) {
 		}
 	}()
 	return c.RunCommand(ctx, c.gatewayArgs())
