@@ -273,15 +273,17 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 	}
 }
 
-// pauseAfterProbe returns the time until a link's next probe. On a fast link, the pause ends at a
-// multiple of probeInterval, so that an idle node wakes only once for the probes of all links. A slow
-// link gets the whole interval, in which the peer can catch up (see contact.behind).
+// pauseAfterProbe returns the time until a link's next probe. On a fast link, the probes move to the
+// multiples of probeInterval, so that an idle node wakes only once for all its links. They move in
+// small steps, and not at all on a slow link, because a peer needs the pause to catch up: its progress
+// is judged by what was in the log one probe ago (see contact).
 func pauseAfterProbe(asked time.Time) time.Duration {
 	now := time.Now()
 	if now.Sub(asked) > probeInterval/10 {
 		return probeInterval
 	}
-	return now.Truncate(probeInterval).Add(probeInterval).Sub(now)
+	untilMultiple := now.Truncate(probeInterval).Add(probeInterval).Sub(now)
+	return max(untilMultiple, probeInterval*3/4)
 }
 
 // failed handles a probe that got no response. If the peer refuses this node, the operator must

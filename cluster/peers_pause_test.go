@@ -11,7 +11,8 @@ func TestPauseAfterProbe_AlignsOnlyFastLinks(t *testing.T) {
 	for _, c := range []struct{ sentAt, took, want time.Duration }{
 		{sentAt: 0, took: 0, want: 200 * ms},
 		{sentAt: 0, took: 3 * ms, want: 197 * ms},
-		{sentAt: 150 * ms, took: 3 * ms, want: 47 * ms},
+		{sentAt: 150 * ms, took: 3 * ms, want: 150 * ms},
+		{sentAt: 30 * ms, took: 3 * ms, want: 167 * ms},
 		{sentAt: 150 * ms, took: 45 * ms, want: 200 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) { // The clock of a bubble starts at a whole second.
