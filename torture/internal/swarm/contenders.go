@@ -42,10 +42,11 @@ const (
 type call struct {
 	id       string // the request ID of an acquire, or the value of a renewal
 	attempts int
+	// term is the highest term of a node that was called. A later attempt may go to a deposed leader.
+	term uint64
 
 	// The fields below describe the latest attempt.
 	command        lease.Command
-	term           uint64 // of the node that was called
 	sent, returned time.Duration
 	err            error
 
@@ -143,7 +144,7 @@ func (w *world) attempt(r *rand.Rand, c *call, command lease.Command) (cluster.O
 	}
 	_, term := p.node.Leader()
 	voters := p.oracle.State().Servers.Voters()
-	w.locked(func() { c.attempts, c.command, c.term, c.sent = c.attempts+1, command, term, w.now() })
+	w.locked(func() { c.attempts, c.command, c.term, c.sent = c.attempts+1, command, max(c.term, term), w.now() })
 	if acquire.Wait == 0 && c.attempts == 1 {
 		defer time.AfterFunc(responseLimit, func() { p.missesResponse(c) }).Stop()
 	}
