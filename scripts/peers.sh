@@ -30,8 +30,9 @@ nodes=${NODES:-3}
 [[ $nodes =~ ^[3-9]$ ]] || die "invalid NODES \"$nodes\": must be a number from 3 to 9"
 [[ ${TLS:-0} == [01] ]] || die "invalid TLS \"$TLS\": must be 0 or 1"
 [[ ${SEPARATE:-0} == [01] ]] || die "invalid SEPARATE \"$SEPARATE\": must be 0 or 1"
+duration='^[0-9]+(\.[0-9]+)?(us|ms|s)$'
 for name in FLUSH RTT; do
-  [[ ${!name:-0s} =~ ^[0-9]+(\.[0-9]+)?(us|ms|s)$ ]] || die "invalid $name \"${!name}\": must be a duration with a unit, such as 2ms"
+  [[ ${!name:-0s} =~ $duration ]] || die "invalid $name \"${!name}\": must be a duration with a unit, such as 2ms"
 done
 [[ -z ${FLUSH:-} ]] || command -v strace >/dev/null || die "FLUSH needs strace, which exists only on Linux. Install it (sudo apt-get install strace)."
 [[ -z ${BASELINE:-} || (-f $BASELINE && -x $BASELINE) ]] || die "BASELINE is set to $BASELINE, which is not an executable file"
