@@ -25,7 +25,7 @@ type leasehold struct {
 	name    string
 	program string
 	certs   string // directory that createCerts has filled; empty without TLS
-	// direct keeps the clients from learning the addresses of the members, which are those of relays.
+	// direct turns off discovery, because the addresses of the members would lead clients to the relays.
 	direct bool
 }
 
