@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"fmt"
 	"net/http"
@@ -16,34 +17,47 @@ import (
 // acquire handles POST /v1/acquire. With wait_ms, it blocks until the lease is granted or the wait
 // ends.
 func (s *Server) acquire(c *call) (response, error) {
-	cmd, err := decode.Acquire(c.body, s.ttl)
+	cmd, err := s.acquireCommand(c)
 	if err != nil {
 		return response{}, err
 	}
-	if err := c.checkWrite(cmd.Name); err != nil {
-		return response{}, err
-	}
-	if cmd.RequestID, err = requestID(c, cmd.RequestID); err != nil {
-		return response{}, err
-	}
-	if err := c.checkConnected(); err != nil {
-		return response{}, err
-	}
-	ctx, stop := c.r.Context(), func() {}
-	if cmd.Wait > 0 {
-		// Return the body's buffer to its pool now, so that a long wait does not retain it. An
-		// earlier request may have made the buffer large.
-		c.freeBody()
-		c.cancelOnKeyRemoval()
-		ctx, stop = untilDisconnect(c.r)
-	}
+	ctx, stop := acquireContext(c, cmd)
 	defer stop()
-	out, err := s.backend.Acquire(ctx, cmd)
+	out, err := s.backend.Acquire(ctx, cmd) // The backend is a *cluster.Node.
 	if err != nil {
-		return response{}, &acquireError{cmd.RequestID, err}
+		return response{}, &acquireError{requestID: cmd.RequestID, err: err}
 	}
 	c.waited = out.Waited
 	return response{body: grantOf(out), at: positionOf(out.Result.Entry)}, nil
+}
+
+// acquireCommand turns a request into a command. It fails if the request is invalid, if its API key
+// does not cover the lease, or if the client has already disconnected.
+func (s *Server) acquireCommand(c *call) (lease.Acquire, error) {
+	cmd, err := decode.Acquire(c.body, s.ttl)
+	if err != nil {
+		return lease.Acquire{}, err
+	}
+	if err := c.checkWrite(cmd.Name); err != nil {
+		return lease.Acquire{}, err
+	}
+	if cmd.RequestID, err = requestID(c, cmd.RequestID); err != nil {
+		return lease.Acquire{}, err
+	}
+	return cmd, c.checkConnected()
+}
+
+// acquireContext returns the context of an acquire. If the acquire may wait, the context also ends when
+// the client disconnects or its API key is removed. The caller must call stop.
+func acquireContext(c *call, cmd lease.Acquire) (_ context.Context, stop func()) {
+	if cmd.Wait == 0 {
+		return c.r.Context(), func() {}
+	}
+	// Return the body's buffer to its pool now, so that a long wait does not retain it. An earlier
+	// request may have made the buffer large.
+	c.freeBody()
+	c.cancelOnKeyRemoval()
+	return untilDisconnect(c.r)
 }
 
 // requestID returns the request ID of an acquire. The ID is in the body or, after a redirect, in
