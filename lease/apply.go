@@ -1,117 +1,120 @@
 package lease
 
-// apply records the new leader. The first Lead in the log also sets the cluster ID.
-func (c Lead) apply(t *Table, e Entry) Result {
-	if t.clusterID == "" {
-		t.clusterID = c.ClusterID
-	}
-	t.leader, t.leadEntry = c, e
-	return Result{Events: []Event{newEvent(e, KindLeader, c.Node)}}
-}
+// This file contains the life of a grant: how it is made, how it is renewed, and how it ends. In every
+// method, t is the table, e is the entry that is being applied, c is the command of that entry, and r
+// is the result so far.
 
-// apply grants the lease, queues the request, or refuses it.
+// apply grants the lease if it is free. Otherwise it queues or refuses the request, unless the holder
+// reclaims its own lease.
 func (c Acquire) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	if t.involvesSlots(c, l) {
 		return c.applyWithSlots(t, e, l)
 	}
 	r := Result{Name: c.Name, Lease: l}
+	if earlier, isRetry := t.recognizeRetry(e, r, c); isRetry {
+		return earlier
+	}
+	switch {
+	case l.State() == Free:
+		return t.grantNow(e, r, c)
+	case c.reclaims(l):
+		return t.reclaim(e, r, c)
+	case c.Wait > 0:
+		return t.enqueue(e, r, c)
+	case l.State() == Cooling:
+		return r.refuse(e, refusal{err: ErrCooling, holder: c.Holder, explainedBy: l.Cooldown.Since})
+	default:
+		return r.refuse(e, refusal{err: ErrHeld, holder: c.Holder, explainedBy: l.Grant.Token})
+	}
+}
 
-	// The command may be a retry, for example after a lost response. In that case the original
-	// request already holds the lease, is in the queue, or had a grant that has ended. The retry
-	// reports which of these is true.
-	if l.HeldBy(c.Holder, c.RequestID) {
+// grantNow grants a free lease to the request in this entry.
+func (t *Table) grantNow(e Entry, r Result, c Acquire) Result {
+	granted := &Lease{Name: c.Name, Grant: c.newGrant(e)}
+	return t.putGranted(e, r, granted)
+}
+
+// newGrant returns the grant that entry e makes to c. An entry makes at most one grant, so the index of
+// the entry can serve as the fencing token.
+func (c Acquire) newGrant(e Entry) *Grant {
+	return &Grant{
+		Token:     e.Index,
+		Term:      e.Term,
+		Renewal:   e.Index,
+		Holder:    c.Holder,
+		RequestID: c.RequestID,
+		Value:     c.Value,
+		TTL:       c.TTL,
+		LockDelay: c.LockDelay,
+		Place:     e.Index,
+		Taken:     c.Wait == 0,
+		GrantedAt: e.At,
+		RenewedAt: e.At,
+	}
+}
+
+// putGranted stores a lease whose grant this entry has made, and adds the lease and its event to r.
+func (t *Table) putGranted(e Entry, r Result, granted *Lease) Result {
+	t.put(granted)
+	r.Events = append(r.Events, grantedEvent(e, granted, r.Ended))
+	return r.with(granted)
+}
+
+// recognizeRetry reports whether c repeats an earlier request, for example after a lost response. If
+// so, it also returns the result of the retry.
+func (t *Table) recognizeRetry(e Entry, r Result, c Acquire) (_ Result, isRetry bool) {
+	// The original request may hold the lease, be in the queue, or have had a grant that has ended.
+	if r.Lease.HeldBy(c.Holder, c.RequestID) {
 		r.Replayed = true
-		if c.Wait == 0 && !l.Grant.Taken {
-			// Only old logs need [Grant.Taken], but it is part of the state hash, so all versions
-			// must set it in the same way.
-			g := *l.Grant
-			g.Taken = true
-			r.Lease = &Lease{Name: c.Name, Grant: &g, Waiters: l.Waiters}
-			t.put(r.Lease)
-		}
-		return r
+		r.Lease = t.markTaken(r.Lease, c)
+		return r, true
 	}
 	if w := t.waiters.find(c.request()); w != nil {
-		r.Waiter, r.Replayed = w, true
-		return r
+		r.Replayed = true
+		r.Waiter = w
+		return r, true
 	}
 	if ended := t.ended.byRequest(c.Name, c.Holder, c.RequestID); ended != nil {
-		r.Ended = ended
-		return r.refuse(e, ErrRequestEnded, c.Holder, ended.Token, ended.Index)
+		return r.refuseEnded(e, ended), true
 	}
-
-	// The method t.grant takes a Waiter as its argument, so build one even if the request will not
-	// wait.
-	w := c.waiter(e)
-	switch {
-	case l == nil:
-		return t.grant(e, r, w, 0, c.Wait == 0)
-	case c.reclaims(l):
-		r = t.end(e, r, Reclaimed, "") // the waiters stay in the queue
-		return t.grant(e, r, w, l.Waiters, c.Wait == 0)
-	case c.Wait > 0:
-		return t.enqueue(e, r, w)
-	case l.Cooldown != nil:
-		return r.refuse(e, ErrCooling, c.Holder, 0, l.Cooldown.Since)
-	default:
-		return r.refuse(e, ErrHeld, c.Holder, 0, l.Grant.Token)
-	}
+	return r, false
 }
 
 // reclaims reports whether c may replace the live grant of l.
 func (c Acquire) reclaims(l *Lease) bool {
-	return c.Reclaim && l.State() == Held && l.Grant.Holder == c.Holder && c.accepts(l.Name) &&
-		(c.ReclaimToken == 0 || c.ReclaimToken == l.Grant.Token)
-}
-
-// ResolveReclaim returns an acquire without a ReclaimToken that has the same effect as c,
-// provided that the lease does not change before the acquire is applied. It returns an acquire with
-// Slots unchanged.
-func (t *Table) ResolveReclaim(c Acquire) Acquire {
-	if c.Slots == 0 {
-		c.Reclaim, c.ReclaimToken = c.reclaims(t.Get(c.Name)), 0
+	if !c.Reclaim || l.State() != Held {
+		return false
 	}
-	return c
+	isOwn := l.Grant.Holder == c.Holder && c.accepts(l.Name)
+	tokenMatches := c.ReclaimToken == 0 || c.ReclaimToken == l.Grant.Token
+	return isOwn && tokenMatches
 }
 
-// Adds reports whether applying c now would add a lease to the table or a waiter to a queue. A
-// retry or a reclaim adds neither.
-func (t *Table) Adds(c Acquire) (newLease, newWaiter bool) {
+// reclaim replaces the holder's grant with a new grant. The waiters stay in the queue.
+func (t *Table) reclaim(e Entry, r Result, c Acquire) Result {
+	granted := &Lease{Name: c.Name, Grant: c.newGrant(e), Waiters: r.Lease.Waiters}
+	r = t.end(e, r, Reclaimed)
+	return t.putGranted(e, r, granted)
+}
+
+// apply records the renewal in the grant. The token stays the same.
+func (c Renew) apply(t *Table, e Entry) Result { return t.renew(e, Result{}, c) }
+
+// renew applies one renewal. Whether the renewal succeeds or is refused, renew appends exactly one
+// event to r.Events.
+func (t *Table) renew(e Entry, r Result, c Renew) Result {
 	l := t.Get(c.Name)
-	if t.IsRetry(c) || c.Reclaim && t.reclaimed(c) != nil {
-		return false, false
-	}
-	newLease = l == nil || c.findsFreeSlot(l)
-	return newLease, !newLease && c.Wait > 0
-}
-
-// reclaimed returns the lease or slot whose grant c may replace, or nil if there is none.
-func (t *Table) reclaimed(c Acquire) *Lease {
-	if l := t.Get(c.Name); c.reclaims(l) {
-		return l
-	}
-	return t.reclaimedSlot(c)
-}
-
-// IsRetry reports whether c is a retry of a request that is granted, is queued or has ended.
-func (t *Table) IsRetry(c Acquire) bool {
-	return t.heldBy(t.Get(c.Name), c.request()) != nil || t.waiters.find(c.request()) != nil ||
-		t.ended.byRequest(c.Name, c.Holder, c.RequestID) != nil
-}
-
-func (c Renew) apply(t *Table, e Entry) Result { return t.renew(e, c, nil) }
-
-// renew applies one renewal. Whether it succeeds or is refused, it appends exactly one event to
-// events and returns that slice in the result.
-func (t *Table) renew(e Entry, c Renew, events []Event) Result {
-	l := t.Get(c.Name)
-	r := Result{Name: c.Name, Lease: l, Events: events}
+	r.Name = c.Name
+	r.Lease = l
 	if err := l.checkToken(c.Holder, c.Token); err != nil {
-		return t.refuseToken(e, r, err, c.Holder, c.Token)
+		return t.refuseToken(e, r, refusal{err: err, holder: c.Holder, token: c.Token})
 	}
 	g := *l.Grant
-	g.Renewal, g.RenewedAt, g.Renewals, g.Taken = e.Index, e.At, g.Renewals+1, true
+	g.Renewal = e.Index
+	g.RenewedAt = e.At
+	g.Renewals++
+	g.Taken = true
 	if c.TTL != 0 {
 		g.TTL = c.TTL
 	}
@@ -124,13 +127,14 @@ func (t *Table) renew(e Entry, c Renew, events []Event) Result {
 	return r
 }
 
+// apply applies the renewals in order.
 func (c RenewMany) apply(t *Table, e Entry) Result {
-	// The individual results and the combined result share one array of events. Renewal i gets an
-	// empty slice with room for one event, so its append fills r.Events[i].
 	r := Result{Each: make([]Result, len(c.Renewals)), Events: make([]Event, len(c.Renewals))}
 	for i, renewal := range c.Renewals {
-		r.Each[i] = t.renew(e, Renew{Name: renewal.Name, Holder: c.Holder, Token: renewal.Token}, r.Events[i:i:i+1])
-		r.Each[i].Entry = e
+		// The individual results and the combined result share one array of events. Renewal i gets
+		// an empty slice with room for one event, so its append fills r.Events[i].
+		single := Result{Entry: e, Events: r.Events[i : i : i+1]}
+		r.Each[i] = t.renew(e, single, Renew{Name: renewal.Name, Holder: c.Holder, Token: renewal.Token})
 	}
 	return r
 }
@@ -142,13 +146,13 @@ func (c Release) apply(t *Table, e Entry) Result {
 	r := Result{Name: c.Name, Lease: l}
 	if err := l.checkToken(c.Holder, c.Token); err != nil {
 		ended := t.ended.byToken(c.Token)
-		if ended != nil && ended.Name == c.Name && ended.Holder == c.Holder && ended.How == Released {
-			r.Ended, r.Already = ended, true // a retry of a command that succeeded
-			return r
+		if ended.matches(c.Name, Released) && ended.Holder == c.Holder {
+			return r.alreadyEnded(ended)
 		}
-		return t.refuseToken(e, r, err, c.Holder, c.Token)
+		return t.refuseToken(e, r, refusal{err: err, holder: c.Holder, token: c.Token})
 	}
-	return t.grantNext(e, t.end(e, r, Released, ""), l.Waiters)
+	r = t.end(e, r, Released)
+	return t.grantNext(e, r, l.Waiters)
 }
 
 // apply ends the grant, unless the command is outdated.
@@ -162,13 +166,14 @@ func (c Expire) apply(t *Table, e Entry) Result {
 	// is visible.
 	switch {
 	case l.Live(c.Token) == nil:
-		return t.refuseToken(e, r, ErrLost, "", c.Token)
+		return t.refuseToken(e, r, refusal{err: ErrLost, token: c.Token})
 	case l.Grant.Renewal != c.Renewal:
-		return r.refuse(e, ErrRenewed, "", c.Token, l.Grant.Renewal)
+		return r.refuse(e, refusal{err: ErrRenewed, token: c.Token, explainedBy: l.Grant.Renewal})
 	case c.Term != e.Term:
-		return r.refuse(e, ErrOldTerm, "", c.Token, t.leadEntry.Index)
+		return r.refuse(e, refusal{err: ErrOldTerm, token: c.Token, explainedBy: t.leadEntry.Index})
 	}
-	return t.coolOrGrantNext(e, t.end(e, r, Expired, ""), l)
+	r = t.end(e, r, Expired)
+	return t.coolOrGrantNext(e, r, l)
 }
 
 // apply ends the grant. Like an expiry, a revocation starts the lock delay, because the holder may
@@ -177,100 +182,28 @@ func (c Revoke) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
 	if l.Live(c.Token) == nil {
-		ended := t.ended.byToken(c.Token)
-		if ended != nil && ended.Name == c.Name && ended.How == Revoked {
-			r.Ended, r.Already = ended, true // a retry of a command that succeeded
-			return r
+		if ended := t.ended.byToken(c.Token); ended.matches(c.Name, Revoked) {
+			return r.alreadyEnded(ended)
 		}
-		return t.refuseToken(e, r, ErrLost, "", c.Token)
+		return t.refuseToken(e, r, refusal{err: ErrLost, token: c.Token})
 	}
-	return t.coolOrGrantNext(e, t.end(e, r, Revoked, SignedReason(c.Reason, c.By)), l)
+	r = t.endWithReason(e, r, Revoked, SignedReason(c.Reason, c.By))
+	return t.coolOrGrantNext(e, r, l)
 }
 
-// apply ends the lock delay. Unlike an Expire, a Reopen from an earlier term is valid: the leader
-// that proposed it saw the whole delay pass, and a lock delay cannot be renewed.
-func (c Reopen) apply(t *Table, e Entry) Result {
-	l := t.Get(c.Name)
-	r := Result{Name: c.Name, Lease: l}
-	if l.State() != Cooling || l.Cooldown.Token != c.Token {
-		return r.refuse(e, ErrNotCooling, "", c.Token, 0)
-	}
-	ev := newEvent(e, KindReopened, c.Name)
-	ev.Token, ev.Other = c.Token, l.Cooldown.Since
-	r.Events = append(r.Events, ev)
-	return t.grantNext(e, r, l.Waiters)
-}
-
-// apply removes the waiter from the queue if it is still at position c.Place.
-func (c Abandon) apply(t *Table, e Entry) Result {
-	l := t.Get(c.Name)
-	r := Result{Name: c.Name, Lease: l}
-	w := t.waiters.find(request{c.Name, c.Holder, c.RequestID})
-	if l.HeldBy(c.Holder, c.RequestID) && l.Grant.Place == c.Place && !l.Grant.Taken && c.Reason != WaitOver {
-		// Only entries written by earlier versions reach this branch. See [Abandon].
-		return t.grantNext(e, t.end(e, r, Released, string(c.Reason)), l.Waiters)
-	}
-	if w == nil || w.Place != c.Place {
-		return t.refuseAbandon(e, r, c, w)
-	}
-	t.dequeue(w)
-	updated := *l
-	updated.Waiters--
-	r.Lease, r.Waiter = &updated, w
-	t.put(r.Lease)
-	if l.State() == Shared { // a slot may be free for the next waiter
-		r = t.putShared(e, r, c.Name, sharingOf(l), updated.Waiters)
-	}
-	ev := newEvent(e, KindAbandoned, c.Name).withWaiter(w)
-	ev.Reason = string(c.Reason)
-	r.Events = append(r.Events, ev)
+// alreadyEnded returns the result of a Release or a Revoke that repeats a successful command.
+func (r Result) alreadyEnded(ended *Ended) Result {
+	r.Already = true
+	r.Ended = ended
 	return r
-}
-
-// refuseAbandon refuses an Abandon whose request is no longer at position c.Place. The request may
-// have been granted, ended, abandoned, or queued again. In the last case, requeued is its new
-// waiter; otherwise requeued is nil.
-func (t *Table) refuseAbandon(e Entry, r Result, c Abandon, requeued *Waiter) Result {
-	granted := uint64(0)
-	if l := t.heldBy(r.Lease, request{c.Name, c.Holder, c.RequestID}); l != nil {
-		granted = l.Grant.Token
-	} else if ended := t.ended.byRequest(c.Name, c.Holder, c.RequestID); ended != nil {
-		r.Ended, granted = ended, ended.Token
-	}
-	r = r.refuse(e, ErrNotQueued, c.Holder, 0, granted)
-	if requeued != nil {
-		r.Events[len(r.Events)-1].Place = requeued.Place
-	}
-	return r
-}
-
-// enqueue appends w to the queue of r.Lease.
-func (t *Table) enqueue(e Entry, r Result, w Waiter) Result {
-	t.waiters.add(&w)
-	t.hash.add(&w)
-	t.addDemand(&w, +1)
-	updated := *r.Lease
-	updated.Waiters++
-	r.Lease, r.Waiter = &updated, &w
-	t.put(r.Lease)
-	ev := newEvent(e, KindQueued, w.Name).withWaiter(&w)
-	if updated.Grant != nil {
-		ev.Other = updated.Grant.Token
-	}
-	ev.Shared = updated.State() == Shared
-	r.Events = append(r.Events, ev)
-	return r
-}
-
-func (t *Table) dequeue(w *Waiter) {
-	t.waiters.remove(w)
-	t.hash.remove(w)
-	t.addDemand(w, -1)
 }
 
 // end ends the grant of r.Lease and records how it ended. The returned result shows the lease as
 // free, but the table still contains the old lease: the caller must store its next state.
-func (t *Table) end(e Entry, r Result, how How, reason string) Result {
+func (t *Table) end(e Entry, r Result, how How) Result { return t.endWithReason(e, r, how, "") }
+
+// endWithReason is like end, and also records the [Ended.Reason].
+func (t *Table) endWithReason(e Entry, r Result, how How, reason string) Result {
 	g := r.Lease.Grant
 	r.Ended = &Ended{
 		Name: r.Name, Token: g.Token, Holder: g.Holder, RequestID: g.RequestID,
@@ -302,7 +235,8 @@ func (t *Table) coolOrGrantNext(e Entry, r Result, old *Lease) Result {
 	}
 	t.put(r.Lease)
 	ev := newEvent(e, KindCooling, r.Name)
-	ev.Token, ev.Delay = g.Token, g.LockDelay
+	ev.Token = g.Token
+	ev.Delay = g.LockDelay
 	r.Events = append(r.Events, ev)
 	if t.isSlot(r.Name) {
 		return t.leaveSlot(e, r)
@@ -310,82 +244,27 @@ func (t *Table) coolOrGrantNext(e Entry, r Result, old *Lease) Result {
 	return r
 }
 
-// grantNext grants a lease that has just become free to its first waiter, or removes the lease from
-// the table if it has no waiters. Because a single entry ends one grant and makes the next, waiters
-// do not have to poll or to compete for the lease (no thundering herd).
-func (t *Table) grantNext(e Entry, r Result, waiters int) Result {
-	r.Lease = nil
-	if t.isSlot(r.Name) {
-		return t.leaveSlot(e, r)
+// apply ends the lock delay. Unlike an Expire, a Reopen from an earlier term is valid: the leader
+// that proposed it saw the whole delay pass, and a lock delay cannot be renewed.
+func (c Reopen) apply(t *Table, e Entry) Result {
+	l := t.Get(c.Name)
+	r := Result{Name: c.Name, Lease: l}
+	if l.State() != Cooling || l.Cooldown.Token != c.Token {
+		return r.refuse(e, refusal{err: ErrNotCooling, token: c.Token})
 	}
-	if waiters == 0 {
-		t.put(&Lease{Name: r.Name})
-		return r
-	}
-	w := t.waiters.first(r.Name)
-	if w.Slots != 0 {
-		return t.admit(e, r, r.Name, new(Sharing), waiters)
-	}
-	t.dequeue(w)
-	return t.grant(e, r, *w, waiters-1, false)
-}
-
-// grant grants the lease to w, which is either a waiter from the queue or a request that did not
-// have to wait. The argument waiters is the number of waiters that remain in the queue, and taken
-// becomes [Grant.Taken].
-//
-// An entry makes at most one grant, so the index of the entry can serve as the fencing token.
-func (t *Table) grant(e Entry, r Result, w Waiter, waiters int, taken bool) Result {
-	g := &Grant{
-		Token: e.Index, Term: e.Term, Renewal: e.Index,
-		Holder: w.Holder, RequestID: w.RequestID, Value: w.Value, TTL: w.TTL, LockDelay: w.LockDelay,
-		Place: w.Place, Taken: taken,
-		GrantedAt: e.At, RenewedAt: e.At,
-	}
-	ev := newEvent(e, KindGranted, r.Name).withGrant(g)
-	if r.Ended != nil {
-		ev.Other = r.Ended.Token
-	}
-	if w.Place != e.Index { // the request was queued by an earlier entry
-		ev.Place = w.Place
-	}
-	r.Lease = &Lease{Name: r.Name, Grant: g, Waiters: waiters}
-	t.put(r.Lease)
+	ev := newEvent(e, KindReopened, c.Name)
+	ev.Token = c.Token
+	ev.Other = l.Cooldown.Since
 	r.Events = append(r.Events, ev)
-	return r
+	return t.grantNext(e, r, l.Waiters)
 }
 
-// checkToken returns a refusal unless token is the live token of the lease and belongs to holder.
-func (l *Lease) checkToken(holder string, token uint64) error {
-	switch {
-	case l.Live(token) == nil:
-		return ErrLost
-	case l.Grant.Holder != holder:
-		return ErrNotHolder
+// apply records the new leader. The first Lead in the log also sets the cluster ID.
+func (c Lead) apply(t *Table, e Entry) Result {
+	if t.clusterID == "" {
+		t.clusterID = c.ClusterID
 	}
-	return nil
-}
-
-// refuseToken refuses a command because of its token. If the table remembers how the token's grant
-// ended, the result includes that record.
-func (t *Table) refuseToken(e Entry, r Result, err error, holder string, token uint64) Result {
-	if ended := t.ended.byToken(token); ended != nil && ended.Name == r.Name {
-		r.Ended = ended
-		return r.refuse(e, err, holder, token, ended.Index)
-	}
-	r = r.refuse(e, err, holder, token, 0)
-	if err == ErrLost {
-		return r.explain(t.whyWrongName(r.Name, token))
-	}
-	return r
-}
-
-// refuse returns r with the refusal err and a KindRefused event. The argument other becomes
-// [Event.Other].
-func (r Result) refuse(e Entry, err error, holder string, token, other uint64) Result {
-	ev := newEvent(e, KindRefused, r.Name)
-	ev.Holder, ev.Token, ev.Cause, ev.Other = holder, token, err, other
-	r.Err = err
-	r.Events = append(r.Events, ev)
-	return r
+	t.leader = c
+	t.leadEntry = e
+	return Result{Events: []Event{newEvent(e, KindLeader, c.Node)}}
 }

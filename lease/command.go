@@ -15,45 +15,14 @@ type Entry struct {
 	At int64
 }
 
-// Command is the content of a log entry: [Lead], [Acquire], [Renew], [RenewMany], [Release],
-// [Expire], [Reopen], [Abandon], [Revoke], [Write] or [Admit].
+// Command is the content of a log entry. The four basic commands are [Acquire], [Renew], [Release]
+// and [Expire]. The others are [RenewMany], [Reopen], [Admit], [Abandon], [Revoke], [Write] and [Lead].
 type Command interface {
 	// apply executes the command. The method is unexported so that only this package can define
 	// what a log may contain.
 	apply(t *Table, e Entry) Result
 
-	// The leader uses the other methods before it proposes a command. They are methods, and not
-	// type switches, so that a new command does not compile without them.
-
-	changes() string         // see ChangedBy
-	copyRecords(f *Forecast) // see forecast.go
-	growth(t *Table) Usage   // see size.go
-	level() int              // see level.go
-}
-
-// ChangedBy returns the name of the lease whose grants c may start or end, or "" if there is no such
-// lease. The grants of a lease include the grants of its slots.
-func ChangedBy(c Command) string { return baseOf(c.changes()) }
-
-func (Lead) changes() string      { return "" }
-func (c Acquire) changes() string { return c.Name }
-func (Renew) changes() string     { return "" }
-func (RenewMany) changes() string { return "" }
-func (c Release) changes() string { return c.Name }
-func (c Expire) changes() string  { return c.Name }
-func (c Reopen) changes() string  { return c.Name }
-func (c Abandon) changes() string { return c.Name }
-func (c Revoke) changes() string  { return c.Name }
-func (Write) changes() string     { return "" }
-func (c Admit) changes() string   { return c.Name }
-
-// Lead is the first command that a new leader proposes in its term. Once it is applied, all earlier
-// entries have been applied too, so the leader can start to serve requests.
-type Lead struct {
-	// Node and Address are the leader's node ID and network address.
-	Node, Address string
-	// ClusterID becomes the ID of the cluster if the cluster does not have an ID yet.
-	ClusterID string
+	predictable
 }
 
 // Acquire requests a lease.
@@ -104,14 +73,6 @@ func (c Acquire) Check() error {
 
 func (c Acquire) request() request { return request{c.Name, c.Holder, c.RequestID} }
 
-// waiter returns the request as it would wait in the queue after entry e.
-func (c Acquire) waiter(e Entry) Waiter {
-	return Waiter{
-		Name: c.Name, Holder: c.Holder, RequestID: c.RequestID, Place: e.Index,
-		Value: c.Value, TTL: c.TTL, LockDelay: c.LockDelay, QueuedAt: e.At, Slots: c.Slots,
-	}
-}
-
 // Renew restarts the TTL of a grant.
 type Renew struct {
 	Name, Holder string
@@ -125,22 +86,6 @@ type Renew struct {
 	// and does not propose a renewal that fails it.
 	UnrenewedSince *uint64
 }
-
-// RenewMany renews several grants of one holder in a single log entry, so that the renewals share
-// the cost of the entry. Each renewal has the same effect as a separate [Renew].
-type RenewMany struct {
-	Holder   string
-	Renewals []Renewal // at most [MaxRenewals], with distinct names
-}
-
-// Renewal identifies one grant in a [RenewMany].
-type Renewal struct {
-	Name  string
-	Token uint64
-}
-
-// MaxRenewals is the maximum number of renewals in a [RenewMany].
-const MaxRenewals = 512
 
 // Release ends a grant at the request of its holder.
 type Release struct {
@@ -160,6 +105,22 @@ type Expire struct {
 	Renewal uint64
 	Term    uint64
 }
+
+// RenewMany renews several grants of one holder in a single log entry, so that the renewals share
+// the cost of the entry. Each renewal has the same effect as a separate [Renew].
+type RenewMany struct {
+	Holder   string
+	Renewals []Renewal // at most [MaxRenewals], with distinct names
+}
+
+// Renewal identifies one grant in a [RenewMany].
+type Renewal struct {
+	Name  string
+	Token uint64
+}
+
+// MaxRenewals is the maximum number of renewals in a [RenewMany].
+const MaxRenewals = 512
 
 // Reopen ends the lock delay that followed the grant with the given token. The leader proposes it
 // when the delay has elapsed.
@@ -235,4 +196,13 @@ func (c Write) Check() error {
 		return &FieldError{"lease", bad.Detail}
 	}
 	return cmp.Or(CheckName(c.Register), CheckValue(c.Value))
+}
+
+// Lead is the first command that a new leader proposes in its term. Once it is applied, all earlier
+// entries have been applied too, so the leader can start to serve requests.
+type Lead struct {
+	// Node and Address are the leader's node ID and network address.
+	Node, Address string
+	// ClusterID becomes the ID of the cluster if the cluster does not have an ID yet.
+	ClusterID string
 }

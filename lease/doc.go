@@ -3,7 +3,7 @@
 //
 // Start with the scripts in testdata, which show short logs together with the result of every
 // entry. Then read [Table.Apply] in table.go, the commands in command.go, and their effects in
-// apply.go.
+// apply.go. The queue is in wait.go.
 //
 // # Terms
 //

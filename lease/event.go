@@ -73,6 +73,19 @@ func newEvent(e Entry, k Kind, name string) Event {
 	return Event{Index: e.Index, Term: e.Term, At: e.At, Kind: k, Name: name}
 }
 
+// grantedEvent returns the event for the grant that entry e has made. The argument ended describes
+// the grant that ended in the same entry, and is nil if there is none.
+func grantedEvent(e Entry, granted *Lease, ended *Ended) Event {
+	ev := newEvent(e, KindGranted, granted.Name).withGrant(granted.Grant)
+	if ended != nil {
+		ev.Other = ended.Token
+	}
+	if granted.Grant.Place != e.Index { // The request was queued by an earlier entry.
+		ev.Place = granted.Grant.Place
+	}
+	return ev
+}
+
 // withGrant returns e with the fields that identify g.
 func (e Event) withGrant(g *Grant) Event {
 	e.Holder, e.RequestID, e.Token = g.Holder, g.RequestID, g.Token

@@ -129,6 +129,11 @@ type Ended struct {
 	At        int64  // [Entry.At] of the entry that ended the grant
 }
 
+// matches reports whether a grant of the named lease ended in the given way. It is false if e is nil.
+func (e *Ended) matches(name string, how How) bool {
+	return e != nil && e.Name == name && e.How == how
+}
+
 // Why explains in one sentence how the grant ended. The text is neither stored nor hashed.
 func (e *Ended) Why() string {
 	switch e.How {

@@ -20,6 +20,13 @@ func LevelOf(c Command) int { return c.level() }
 // versions without levels.
 func (t *Table) Level() int { return max(t.level, 1) }
 
+// raiseLevel records that the table has applied c.
+func (t *Table) raiseLevel(c Command) {
+	if level := c.level(); level > t.Level() {
+		t.level = level
+	}
+}
+
 func (Lead) level() int      { return 1 }
 func (Renew) level() int     { return 1 }
 func (RenewMany) level() int { return 1 }

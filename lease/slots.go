@@ -134,34 +134,33 @@ func (c Acquire) applyWithSlots(t *Table, e Entry, l *Lease) Result {
 	switch {
 	case own != nil && !c.accepts(own.Name), queued != nil && queued.Slots != c.Slots:
 		// Without this case, a writer that reuses a request ID could be given a reader's grant.
-		return r.refuse(e, ErrOtherSlots, c.Holder, 0, 0)
+		return r.refuse(e, refusal{err: ErrOtherSlots, holder: c.Holder})
 	case own != nil:
 		return Result{Name: own.Name, Lease: own, Replayed: true}
 	case queued != nil:
 		r.Waiter, r.Replayed = queued, true
 		return r
 	case ended != nil:
-		r.Ended = ended
-		return r.refuse(e, ErrRequestEnded, c.Holder, ended.Token, ended.Index)
+		return r.refuseEnded(e, ended)
 	}
 
 	w := c.waiter(e)
 	switch old := t.reclaimedSlot(c); {
 	case old != nil:
-		r = t.end(e, Result{Name: old.Name, Lease: old}, Reclaimed, "")
+		r = t.end(e, Result{Name: old.Name, Lease: old}, Reclaimed)
 		return t.grantAs(e, r, old.Name, w, 0, old.Grant.Generation)
 	case c.findsFreeSlot(l):
 		s := sharingOf(l)
 		r.Name, r.Lease = SlotName(c.Name, s.lowestFree(c.Slots)), nil
 		return t.grantSlot(e, r, s, w, 0)
 	case c.Wait > 0:
-		return t.enqueue(e, r, w)
+		return t.enqueue(e, r, c)
 	case l.Cooldown != nil:
-		return r.refuse(e, ErrCooling, c.Holder, 0, l.Cooldown.Since)
+		return r.refuse(e, refusal{err: ErrCooling, holder: c.Holder, explainedBy: l.Cooldown.Since})
 	case l.Grant != nil:
-		return r.refuse(e, ErrHeld, c.Holder, 0, l.Grant.Token)
+		return r.refuse(e, refusal{err: ErrHeld, holder: c.Holder, explainedBy: l.Grant.Token})
 	}
-	r = r.refuse(e, ErrHeld, c.Holder, 0, 0)
+	r = r.refuse(e, refusal{err: ErrHeld, holder: c.Holder})
 	r.Events[0].Shared = true
 	return r.explain(t.whyNoSlot(c, l.Sharing))
 }
@@ -250,7 +249,7 @@ func (c Admit) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
 	if l.State() != Shared || !t.firstFits(c.Name, l.Sharing) {
-		return r.refuse(e, ErrNotReady, "", 0, 0)
+		return r.refuse(e, refusal{err: ErrNotReady})
 	}
 	return t.admit(e, r, c.Name, sharingOf(l), l.Waiters)
 }
@@ -267,12 +266,12 @@ func (t *Table) admit(e Entry, r Result, name string, s *Sharing, waiters int) R
 	switch w := t.waiters.first(name); {
 	case t.firstFits(name, s):
 		t.dequeue(w)
-		return t.grantSlot(e, r, s, *w, waiters-1)
+		return t.grantSlot(e, r, s, w, waiters-1)
 	case !s.isEmpty():
 		return t.putShared(e, r, name, s, waiters)
 	case w != nil:
 		t.dequeue(w)
-		return t.grantAs(e, r, name, *w, waiters-1, 0)
+		return t.grantAs(e, r, name, w, waiters-1, 0)
 	}
 	free := &Lease{Name: name}
 	t.put(free)
@@ -280,7 +279,7 @@ func (t *Table) admit(e Entry, r Result, name string, s *Sharing, waiters int) R
 }
 
 // grantSlot grants the lowest free slot of s to w. It modifies s and stores it.
-func (t *Table) grantSlot(e Entry, r Result, s *Sharing, w Waiter, waiters int) Result {
+func (t *Table) grantSlot(e Entry, r Result, s *Sharing, w *Waiter, waiters int) Result {
 	slot := s.lowestFree(w.Slots)
 	s.flip(slot)
 	if s.Held++; s.Held == 1 {
@@ -290,15 +289,13 @@ func (t *Table) grantSlot(e Entry, r Result, s *Sharing, w Waiter, waiters int) 
 	return t.grantAs(e, r, SlotName(w.Name, slot), w, 0, s.Generation)
 }
 
-// grantAs is like grant, for a lease or slot that may differ from r.Name.
-func (t *Table) grantAs(e Entry, r Result, name string, w Waiter, waiters int, generation uint64) Result {
-	granted := t.grant(e, Result{Name: name, Ended: r.Ended, Events: r.Events}, w, waiters, true)
-	g := *granted.Lease.Grant
+// grantAs grants a lease or slot, whose name may differ from r.Name, to w. The argument waiters is the
+// number of waiters that remain in the queue of that name.
+func (t *Table) grantAs(e Entry, r Result, name string, w *Waiter, waiters int, generation uint64) Result {
+	g := w.newGrant(e)
 	g.Generation = generation
-	l := &Lease{Name: name, Grant: &g, Waiters: waiters}
-	t.put(l)
-	r.Events = granted.Events
-	return r.with(l)
+	g.Taken = true
+	return t.putGranted(e, r, &Lease{Name: name, Grant: g, Waiters: waiters})
 }
 
 // putShared stores a lease that has occupied slots. It sets s.Ready, and s must not change afterwards.
@@ -310,19 +307,6 @@ func (t *Table) putShared(e Entry, r Result, name string, s *Sharing, waiters in
 	l := &Lease{Name: name, Sharing: s, Waiters: waiters}
 	t.put(l)
 	return r.with(l)
-}
-
-// with returns r with the new state of a lease that the entry has changed.
-func (r Result) with(l *Lease) Result {
-	switch {
-	case l.Name != r.Name:
-		r.Others = append(r.Others, l)
-	case l.State() == Free:
-		r.Lease = nil
-	default:
-		r.Lease = l
-	}
-	return r
 }
 
 // For returns r with the Name and Lease of one of r.Others. If r.Others has no lease with that name,

@@ -39,6 +39,20 @@ type Result struct {
 	Events []Event
 }
 
+// with returns r with the new state of a lease that the entry has changed. That lease is
+// r.Name, unless the entry involves slots.
+func (r Result) with(l *Lease) Result {
+	switch {
+	case l.Name != r.Name:
+		r.Others = append(r.Others, l)
+	case l.State() == Free:
+		r.Lease = nil
+	default:
+		r.Lease = l
+	}
+	return r
+}
+
 // Table is the replicated state. The zero value is an empty table.
 //
 // A Table is not safe for concurrent use: its owner must apply entries one at a time and block
@@ -74,9 +88,7 @@ func (t *Table) Apply(e Entry, c Command) Result {
 	r := c.apply(t, e)
 	r.Entry = e
 	t.applied = e
-	if level := c.level(); level > t.Level() {
-		t.level = level
-	}
+	t.raiseLevel(c)
 	return r
 }
 

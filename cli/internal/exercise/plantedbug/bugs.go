@@ -18,13 +18,10 @@ type edit struct{ file, before, after string }
 // An edit also removes the comments that would contradict the new code.
 var bugs = [][]edit{
 	{
-		{"lease/apply.go", `	// request already holds the lease, is in the queue, or had a grant that has ended. The retry
-	// reports which of these is true.
-`, `	// request has already taken effect, and the retry reports its outcome.
-`},
+		{"lease/apply.go", `	// The original request may hold the lease, be in the queue, or have had a grant that has ended.
+`, ""},
 		{"lease/apply.go", `	if ended := t.ended.byRequest(c.Name, c.Holder, c.RequestID); ended != nil {
-		r.Ended = ended
-		return r.refuse(e, ErrRequestEnded, c.Holder, ended.Token, ended.Index)
+		return r.refuseEnded(e, ended), true
 	}
 `, ""},
 	},
@@ -106,12 +103,12 @@ var bugs = [][]edit{
 `, `	if l.State() != Held {
 		ended := t.ended.byToken(c.Token)
 `},
-		{"lease/apply.go", `		return t.refuseToken(e, r, err, c.Holder, c.Token)
+		{"lease/apply.go", `		return t.refuseToken(e, r, refusal{err: err, holder: c.Holder, token: c.Token})
 	}
-	return t.grantNext(e, t.end(e, r, Released, ""), l.Waiters)
-`, `		return t.refuseToken(e, r, ErrLost, c.Holder, c.Token)
+	r = t.end(e, r, Released)
+`, `		return t.refuseToken(e, r, refusal{err: ErrLost, holder: c.Holder, token: c.Token})
 	}
-	return t.grantNext(e, t.end(e, r, Released, ""), l.Waiters)
+	r = t.end(e, r, Released)
 `},
 	},
 }
