@@ -16,7 +16,8 @@
 
 import { randomUUID } from "node:crypto";
 import * as api from "./api.js";
-import type { Call, Reply } from "./cluster.js";
+import type { Call } from "./call.js";
+import type { Reply } from "./cluster.js";
 import type { Terms } from "./config.js";
 import { InvalidArgument, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable } from "./errors.js";
 import { type Claim, kindOf } from "./holdings.js";

@@ -8,7 +8,7 @@
 //   - Two attempts end at the same moment. A result counts before a refusal, so no grant is dropped.
 //   - An answer or a redirect comes after the end. Nothing more is sent.
 
-import type { Call } from "./cluster.js";
+import type { Call } from "./call.js";
 import type { Finder, Leader } from "./finder.js";
 import { addressOf } from "./resolver.js";
 import { now, Scope } from "./time.js";

@@ -1,6 +1,7 @@
 // Sends requests to the cluster: retries them, and decides which responses to believe.
 
 import { type Attempt, pursue } from "./attempts.js";
+import type { Call } from "./call.js";
 import { type LeaseholdError, OutcomeUnknown, Unavailable } from "./errors.js";
 import type { Finder } from "./finder.js";
 import { Gate } from "./gate.js";
@@ -31,21 +32,6 @@ export interface Reply<T> extends Identity {
   value: T;
   /** The time just before the successful attempt was sent. */
   sentAt: number;
-}
-
-/** A Call is the state that the attempts of one operation share. */
-export interface Call {
-  signal: AbortSignal;
-  /** The time at which to give up. */
-  until: number;
-  /** Becomes true when a write has failed in such a way that it may have taken effect. */
-  mayHaveArrived?: boolean;
-  /** Is like `mayHaveArrived`, but ignores redirects, which nearly always precede the queue. */
-  unanswered?: boolean;
-  /** Is called after each round of failures during an outage. */
-  onOutage?: ((error: unknown) => void) | undefined;
-  /** Is set for a background renewal. The renewer repeats it, so the call makes only one round. */
-  renewal?: { deadline: number; repeatAt: number; isFinal: boolean };
 }
 
 export class Cluster {

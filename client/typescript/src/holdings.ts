@@ -11,10 +11,20 @@
 // A lease and its slots exclude each other, so a grant of either kind also ends the older grants of
 // the other kind. In such a sign, the name NAME~ stands for all slots.
 
-import type { HeldLease } from "./lease.js";
 import { splitSlot } from "./slots.js";
 import { onAbort } from "./time.js";
 import type { LeaseEvent, LeaseInfo } from "./types.js";
+
+/** The part of a lease that is needed to find it and to end it. HeldLease implements it. */
+export interface Holding {
+  readonly name: string;
+  readonly token: number;
+  /** Is aborted when the lease ends. */
+  readonly signal: AbortSignal;
+  lose(code: string, reason: string): void;
+  /** Ends the lease because the client is being closed. */
+  close(): Promise<void>;
+}
 
 /** Says that the grants of a name have ended, up to and including a token. */
 export interface Ending {
@@ -37,18 +47,18 @@ export function kindOf(name: string): string {
 }
 
 export class Holdings {
-  readonly #leases = new Map<string, HeldLease>();
+  readonly #leases = new Map<string, Holding>();
   /** The same leases, by `kindOf`. */
-  readonly #kinds = new Map<string, Set<HeldLease>>();
+  readonly #kinds = new Map<string, Set<Holding>>();
   readonly #claims = new Map<string, Set<Claim>>();
 
   /** Returns the live leases. */
-  all(): HeldLease[] {
+  all(): Holding[] {
     return [...this.#leases.values()];
   }
 
   /** Keeps a lease until it ends. */
-  add(lease: HeldLease): void {
+  add(lease: Holding): void {
     this.#leases.set(lease.name, lease);
     const kind = kindOf(lease.name);
     const leases = this.#kinds.get(kind) ?? new Set();

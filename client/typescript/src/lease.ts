@@ -21,7 +21,8 @@
 //     the end of the block throws.
 
 import * as api from "./api.js";
-import type { Call, Reply } from "./cluster.js";
+import type { Call } from "./call.js";
+import type { Reply } from "./cluster.js";
 import { checkValue } from "./config.js";
 import { LeaseLost, OutcomeUnknown } from "./errors.js";
 import { refusalOf } from "./response.js";

@@ -1,7 +1,8 @@
 // Reads leases. The client's own leases learn from a result before the program sees it.
 
 import * as api from "./api.js";
-import type { Call, Reply } from "./cluster.js";
+import type { Call } from "./call.js";
+import type { Reply } from "./cluster.js";
 import type { Session } from "./session.js";
 import type { LeaseInfo } from "./types.js";
 

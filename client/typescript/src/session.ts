@@ -4,7 +4,8 @@
 //
 // `closing` ends the calls of the program. Cleanup, such as a release, continues until `stopped`.
 
-import { type Call, Cluster, REPORT_INTERVAL_MS } from "./cluster.js";
+import type { Call } from "./call.js";
+import { Cluster, REPORT_INTERVAL_MS } from "./cluster.js";
 import type { Config } from "./config.js";
 import { Denied, LeaseholdError, LeaseLost, OutcomeUnknown, Unavailable } from "./errors.js";
 import { Finder } from "./finder.js";

@@ -16,7 +16,8 @@
 
 import * as api from "./api.js";
 import { type Expect, LATE_MS } from "./attempts.js";
-import { ATTEMPT_TIMEOUT_MS, type Call, type Reply } from "./cluster.js";
+import type { Call } from "./call.js";
+import { ATTEMPT_TIMEOUT_MS, type Reply } from "./cluster.js";
 import { identityOf, type Pin, PROBE_TIMEOUT_MS } from "./pin.js";
 import type { Session } from "./session.js";
 import { backoff, now, Scope, sleep, waitFor } from "./time.js";
