@@ -1,0 +1,103 @@
+# Runs the quick checks, and follows the manual on the systems that .ci/run does not cover.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+# With an explicit shell, a failure anywhere in a pipeline fails the step.
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with: {go-version: '1.26', check-latest: true}
+      - uses: actions/setup-node@v6
+        with: {node-version: '22'}
+      - uses: actions/setup-python@v6
+        with: {python-version: '3.11'}
+      # GitHub sets the variable CI, so several checks fail if their tools are missing.
+      - name: Install the tools of the linters and the tests
+        run: |
+          sudo apt-get update -q
+          sudo apt-get install -q -y --no-install-recommends haproxy postgresql shellcheck
+          python3 -m pip install 'h11==0.16.*' 'mypy==2.3.*' 'ruff==0.16.*'
+      - run: make lint test
+
+  govulncheck:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+      # The standard library is checked too, so this job needs the latest patch release of Go.
+      - uses: actions/setup-go@v6
+        with: {go-version: '1.26', check-latest: true}
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
+
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with: {go-version: '1.26'}
+      - run: make cluster NODES=5
+      - name: Check that a lease survives a crash of the leader
+        run: |
+          token=$(curl -sSL --fail --noproxy '*' http://127.0.0.1:8001/v1/acquire \
+            -d '{"name":"jobs/nightly","holder":"alice","ttl_ms":3600000}' | jq -e .token)
+          scripts/cluster.sh kill leader
+          bin/leasehold get --json jobs/nightly | tee lease.json
+          jq -e --argjson token "$token" '.state == "held" and .token == $token' lease.json
+      - run: make wipe
+
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 15
+    defaults:
+      run:
+        shell: pwsh
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with: {go-version: '1.26'}
+      # The commands share one step, so that the nodes do not have to outlive their shell.
+      - name: Check that a lease survives a crash of the leader
+        run: |
+          $PSNativeCommandUseErrorActionPreference = $true # stop when a program fails
+          go build -o bin/ .
+          .\scripts\cluster.cmd start 5
+          $grant = Invoke-RestMethod http://127.0.0.1:8001/v1/acquire -Method Post -Body '{"name":"jobs/nightly","holder":"alice","ttl_ms":3600000}'
+          .\scripts\cluster.cmd kill leader
+          $lease = .\bin\leasehold get --json jobs/nightly | ConvertFrom-Json
+          if ($lease.state -ne 'held' -or $lease.token -ne $grant.token) { throw "got $lease, want $grant" }
+          .\scripts\cluster.cmd stop
+
+  compose:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    defaults:
+      run:
+        shell: bash
+        working-directory: deploy
+    steps:
+      - uses: actions/checkout@v5
+      - run: docker compose up --build -d
+      # The request is retried until the nodes have elected a leader. Its ID makes that safe.
+      - name: Acquire a lease through the gateway
+        run: |
+          curl -sS --fail --retry 30 --retry-delay 1 --retry-all-errors http://127.0.0.1:8100/v1/acquire \
+            -d '{"name":"jobs/nightly","holder":"alice","ttl_ms":3600000,"request_id":"ci"}' | jq -e .token
+      - if: failure()
+        run: docker compose logs
+      - run: docker compose down -v
