@@ -101,9 +101,12 @@ func TestClient_Close_ReleasesAGrantThatIsBeingConfirmed(t *testing.T) {
 func TestClient_Close_IsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
+		var releases atomic.Int32 // number of releases in flight
 		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
 			switch r.URL.Path {
 			case "/v1/release":
+				releases.Add(1)
+				defer releases.Add(-1)
 				return hang(r)
 			case "/v1/acquire":
 				time.Sleep(time.Second)
@@ -115,11 +118,18 @@ func TestClient_Close_IsBounded(t *testing.T) {
 		if _, err := c.Acquire(ctx, "x", AcquireOptions{}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Acquire returned %v, want DeadlineExceeded", err)
 		}
-		time.Sleep(time.Second) // the grant has arrived, and its release is in flight
+		time.Sleep(time.Second) // the grant arrives in the meantime
+		if releases.Load() == 0 {
+			t.Fatal("no release is in flight before Close, want the release of the abandoned grant")
+		}
 		begun := time.Now()
 		_ = c.Close()
-		if took := time.Since(begun); g.count("/v1/release") > 0 || took > closeTimeout {
+		if took := time.Since(begun); took > closeTimeout {
 			t.Errorf("Close took %v, want %v at most", took, closeTimeout)
+		}
+		synctest.Wait()
+		if n := releases.Load(); n != 0 {
+			t.Errorf("%d releases are in flight after Close, want 0", n)
 		}
 	})
 }

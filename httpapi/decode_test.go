@@ -24,6 +24,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Add([]byte(` { "token" : 1 , "value" : "\u00e9\ud83d\ude00\n" , "holder" : "h" , "name":"jobs\/a","ttl_ms":100 } `))
 	f.Add([]byte(`{"name":"a","holder":"h","ttl_ms":86400000,"reclaim":false,"value":"","request_id":"r"}`))
+	f.Add([]byte(`{"name":"a","holder":"h","ttl_ms":100,"wait_ms":2000,"lock_delay_ms":300,"slots":4,"reclaim":true,"reclaim_token":7}`))
 	f.Add([]byte(`{"value":"v","token":7,"lease":"jobs/a"}`))
 	f.Add([]byte(`{"name":"a","token":7,"reason":"stuck since noon"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
@@ -33,6 +34,9 @@ func FuzzDecode(f *testing.F) {
 			want := lease.Acquire{
 				Name: wa.Name, Holder: wa.Holder, RequestID: wa.RequestID,
 				TTL: time.Duration(wa.TTLMillis) * time.Millisecond, Value: wa.Value, Reclaim: wa.Reclaim, ReclaimToken: wa.ReclaimToken,
+				Wait:      time.Duration(wa.WaitMillis) * time.Millisecond,
+				LockDelay: time.Duration(wa.LockDelayMillis) * time.Millisecond,
+				Slots:     wa.Slots,
 			}
 			if a != want || a.TTL < 100*time.Millisecond || a.TTL > 24*time.Hour || lease.CheckName(a.Name) != nil || lease.CheckHolder(a.Holder) != nil {
 				t.Errorf("%q: got %+v, want %+v", body, a, want)

@@ -114,12 +114,13 @@ func TestCheck_RejectsInvalidArguments(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("%v, token %d: %v, want %q", test.dialect, test.token, err, test.says)
 		}
+		_, isRangeError := errors.AsType[*sqlfence.RangeError](err)
+		if want := test.token > math.MaxInt64; isRangeError != want {
+			t.Errorf("%v, token %d: Check returned a %T, want a RangeError: %t", test.dialect, test.token, err, want)
+		}
 		if err := tx.Rollback(); err != nil || len(s.calls) != 2 {
 			t.Errorf("the driver received %v (rollback error %v), want only BEGIN and ROLLBACK", s.calls, err)
 		}
-	}
-	if _, ok := errors.AsType[*sqlfence.RangeError](error(&sqlfence.RangeError{})); !ok {
-		t.Error("errors.AsType does not find a RangeError")
 	}
 }
 
