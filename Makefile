@@ -8,6 +8,10 @@ SOLUTIONS := examples/exercises/solutions
 # Some tools drop the permission to execute when they unpack a ZIP file.
 $(shell [ -x scripts/cluster.sh ] || find scripts docs/clients httpapi -name '*.sh' -exec grep -l '^.!/' {} + | xargs chmod +x)
 
+# Go compiles a package again for each set of flags. With this variable, the build, the tests and the
+# programs that the tests build all share the compiled packages.
+export GOFLAGS := $(strip $(filter-out -trimpath,$(shell GOTOOLCHAIN=local go env GOFLAGS 2>/dev/null)) -trimpath)
+
 # scripts/lint.sh reads these three variables.
 export GOFUMPT := go run mvdan.cc/gofumpt@v0.12.0
 export STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -16,6 +20,10 @@ export TYPED_PYTHON := scripts/memory.py
 # RACE is the flag for the race detector, which makes the tests several times slower. It is empty for
 # `make test`. `make check` sets it if cgo and a C compiler are available.
 check: RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env CC)" >/dev/null && echo -race)
+
+# `make test` leaves out these packages and the examples, because they are slow or test only the
+# project's tools. `make check` tests all packages.
+NOT_QUICK = ./bench ./cli/internal/... ./client/internal/... ./scripts/... ./torture/...
 
 # The tests of these packages, like the tests of the examples, mostly wait for processes that they
 # have started. Two groups of tests therefore run at a time, so that the processors stay busy.
@@ -34,7 +42,7 @@ sample = "$$(printf '%s\n' $(2) | scripts/tests.sh sample $(1) | paste -s -d '$(
 comma := ,
 
 .PHONY: help build dist cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
-	test test-packages test-processes test-examples \
+	test test-all test-packages test-processes test-examples \
 	check check-shortened check-seeded check-mutants check-others check-upgrade check-clients check-conformance check-readmes \
 	clients solutions apidiff kube-elector sim swarm mutants torture fuzz
 
@@ -89,16 +97,23 @@ submission: ## pack your results and solutions to hand them in (NAME=alice)
 bench: build ## benchmark a local cluster of three nodes (90 seconds)
 	scripts/bench.sh
 
-test: ## run the tests (slow ones in short mode)
+test: ## run the quick tests (about 3 minutes)
+	@echo 'Running the quick tests. The first run takes about 3 minutes on two cores.'
+	@if scripts/tests.sh except '$(NOT_QUICK)' -short -vet=off $(RACE) -timeout 20m; \
+	then echo "PASS: the quick tests passed. 'make check' runs all tests."; \
+	else code=$$?; echo 'FAIL: the quick tests failed. The details are above.'; exit $$code; fi
+
+# This target tests every package in short mode.
+test-all:
 	@$(MAKE) --no-print-directory -k -j 2 test-packages test-processes test-examples
 	@ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || command -v postgres >/dev/null || \
 	echo 'PostgreSQL is not installed, so fence/sqlfence was tested only with SQLite.'
 
 # By default, the race detector makes every process sleep for a second before it exits.
-test-packages test-processes test-examples: export GORACE += atexit_sleep_ms=0
+test test-packages test-processes test-examples: export GORACE += atexit_sleep_ms=0
 
 # Collecting garbage less often saves a quarter of the work and costs a few hundred MB.
-test-packages check-shortened: export GOGC ?= 800
+test test-packages check-shortened: export GOGC ?= 800
 
 # Nearly all of these tests use virtual time, so they can yield the processors to the other groups.
 test-packages:
@@ -114,9 +129,9 @@ test-examples:
 
 # Every step runs even if an earlier one failed. The tests of the last two steps measure real time,
 # so they do not run beside the steps that keep the processors busy.
-check: build ## run the slow tests in full, and the compatibility checks
+check: build ## run all tests in full, and the compatibility checks
 	@code=0; \
-	$(if $(RACE),$(MAKE) --no-print-directory -k timed-test RACE=$(RACE) || code=1;) \
+	$(MAKE) --no-print-directory -k timed-test-all RACE=$(RACE) || code=1; \
 	$(MAKE) --no-print-directory -k -j 2 timed-check-shortened timed-check-others timed-check-seeded timed-check-mutants timed-apidiff timed-kube-elector || code=1; \
 	$(MAKE) --no-print-directory -k -j 2 timed-solutions timed-check-upgrade timed-check-clients || code=1; \
 	$(MAKE) --no-print-directory -k timed-check-conformance || code=1; \

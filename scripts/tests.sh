@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Selects tests for the Makefile. The flags are passed to `go test`.
 #
-#   scripts/tests.sh except 'PACKAGE...' [FLAG...]    test all other packages
+#   scripts/tests.sh except 'PACKAGE...' [FLAG...]    test all other packages that have tests
 #   scripts/tests.sh shortened                        list the tests that -short shortens or skips
 #   scripts/tests.sh only [FLAG...]                   run the tests listed on standard input
 #   scripts/tests.sh sample N                         copy every Nth line of standard input
@@ -16,7 +16,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 go_test() {
   local packages=$1
   shift
-  echo go test "$@" $packages
   exec go test "$@" $packages
 }
 
@@ -24,7 +23,7 @@ case ${1:-} in
 except)
   # shellcheck disable=SC2086
   excluded=$(go list $2)
-  packages=$(go list -e ./... | grep -vxF "$excluded")
+  packages=$(go list -e -f '{{if or .TestGoFiles .XTestGoFiles .Error}}{{.ImportPath}}{{end}}' ./... | grep -vxF "$excluded")
   go_test "$packages" "${@:3}"
   ;;
 shortened)
