@@ -37,8 +37,8 @@ QUICK_MUTANTS = M4 M5 M8 M11 M13 M16
 
 BROWSER_TESTS = $$(grep -oh '^func Test[A-Za-z0-9_]*' web/browser/*_test.go | cut -c 6- | grep -vx TestMain)
 
-# $(call sample,N,WORDS,SEPARATOR) joins the words, or every Nth word if LEASEHOLD_SAMPLE is set.
-sample = "$$(printf '%s\n' $(2) | scripts/tests.sh sample $(1) | paste -s -d '$(3)' -)"
+# $(call sample,SUITE,N,WORDS,SEPARATOR) joins the words, or every Nth word if the suite is sampled.
+sample = "$$(printf '%s\n' $(3) | scripts/tests.sh sample $(2) $(1) | paste -s -d '$(4)' -)"
 comma := ,
 
 .PHONY: help build dist cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
@@ -150,7 +150,7 @@ check-seeded:
 	go run ./internal/replay/gotest ./torture/internal/swarm ./torture/sim -run '^Test(Search|Sim)$$' -timeout 20m
 
 check-mutants:
-	go test -timeout 20m ./torture/mutants -run AreCaught -hunt $(call sample,$(words $(QUICK_MUTANTS)),$(QUICK_MUTANTS),$(comma))
+	go test -timeout 20m ./torture/mutants -run AreCaught -hunt $(call sample,mutant-hunts,$(words $(QUICK_MUTANTS)),$(QUICK_MUTANTS),$(comma))
 
 # For the browser tests, -v shows which of them were skipped.
 check-others:
@@ -158,7 +158,7 @@ check-others:
 	go test -timeout 20m ./httpapi -tls
 	go -C bench/peers test .
 	scripts/web.sh test
-	go -C web/browser test -count=1 -timeout 30m -v . -run '^('$(call sample,4,$(BROWSER_TESTS),|)')$$'
+	go -C web/browser test -count=1 -timeout 30m -v . -run '^('$(call sample,browser,4,$(BROWSER_TESTS),|)')$$'
 
 check-upgrade:
 	go test -count=1 -run TestUpgrade ./torture -upgrade

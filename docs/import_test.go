@@ -18,7 +18,7 @@ func TestClientPage_InstallAndImport(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program twice")
 	}
-	sample.OneIn(t, 4, 0)
+	sample.OneIn(t, "go-install", 4, 0)
 	page, err := os.ReadFile("use/go-client.md")
 	if err != nil {
 		t.Fatal(err)

@@ -4,10 +4,12 @@
 #   scripts/tests.sh except 'PACKAGE...' [FLAG...]    test all other packages that have tests
 #   scripts/tests.sh shortened                        list the tests that -short shortens or skips
 #   scripts/tests.sh only [FLAG...]                   run the tests listed on standard input
-#   scripts/tests.sh sample N                         copy every Nth line of standard input
+#   scripts/tests.sh sample N [SUITE]                 copy every Nth line of standard input
+#   scripts/tests.sh changed                          list the suites whose code has changed, and why
 #
 # A list has one line for each test, with its name and its file. The number in LEASEHOLD_SAMPLE
-# chooses the lines of a sample, as in internal/sample. Without that variable, all lines are copied.
+# chooses the lines of a sample, as in internal/sample. All lines are copied if that variable is
+# empty, or if LEASEHOLD_FULL names the suite.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -17,6 +19,21 @@ go_test() {
   local packages=$1
   shift
   exec go test "$@" $packages
+}
+
+# base prints the commit that the change started from: LEASEHOLD_BASE, or else the commit where HEAD
+# left main, or else the previous commit.
+base() {
+  local branch commit
+  if [[ -z ${LEASEHOLD_BASE:-} ]]; then
+    for branch in main origin/main; do
+      commit=$(git merge-base HEAD "$branch") || continue
+      [[ $commit != "$(git rev-parse HEAD)" ]] || continue
+      git rev-parse --short "$commit"
+      return
+    done
+  fi
+  git rev-parse --short --verify "${LEASEHOLD_BASE:-HEAD^}^{commit}"
 }
 
 case ${1:-} in
@@ -44,10 +61,23 @@ only)
 sample)
   number=${LEASEHOLD_SAMPLE:-}
   [[ $number =~ ^[0-9]{0,9}$ ]] || { echo "tests.sh: LEASEHOLD_SAMPLE must be a number of at most nine digits" >&2 && exit 2; }
+  [[ -z ${3:-} || " ${LEASEHOLD_FULL:-} " != *" $3 "* ]] || number=''
   awk -v n="${2:?N is missing}" -v number="$number" 'number == "" || (number + NR - 1) % n == 0'
   ;;
+changed)
+  commit=$(base 2>/dev/null) || commit=''
+  grep '^[a-z]' .ci/suites | while read -ra row; do
+    suite=${row[0]} paths=("${row[@]:1}")
+    if [[ -z $commit ]]; then
+      echo "$suite runs in full, because the base commit is unknown. Set LEASEHOLD_BASE to a commit."
+      continue
+    fi
+    files=$(git diff --name-only "$commit" -- "${paths[@]}" && git ls-files --others --exclude-standard -- "${paths[@]}")
+    [[ -z $files ]] || echo "$suite runs in full, because ${files%%$'\n'*} has changed since $commit."
+  done
+  ;;
 *)
-  echo "usage: scripts/tests.sh except 'PACKAGE...' [FLAG...] | shortened | only [FLAG...] | sample N" >&2
+  echo "usage: scripts/tests.sh except 'PACKAGE...' [FLAG...] | shortened | only [FLAG...] | sample N [SUITE] | changed" >&2
   exit 2
   ;;
 esac

@@ -47,7 +47,7 @@ func TestMutants_ApplyAndCompile(t *testing.T) {
 			if testing.Short() {
 				return
 			}
-			sample.OneIn(t, 16, i)
+			sample.OneIn(t, "mutant-builds", 16, i)
 			build := exec.CommandContext(t.Context(), "go", "build", "-overlay", overlay)
 			for _, e := range m.Edits {
 				build.Args = append(build.Args, "./"+path.Dir(e.File))

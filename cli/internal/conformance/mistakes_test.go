@@ -122,7 +122,7 @@ func TestWrongClients_FailWithAnExplanationOfTheirMistake(t *testing.T) {
 			if !*full {
 				return // without -full, check only that the edit still applies
 			}
-			sample.OneIn(t, 8, i)
+			sample.OneIn(t, "wrong-clients", 8, i)
 			driver := built(t, func() (string, error) { return build(m.scenario, "./client/internal/driver", "-overlay", overlay) })
 			if r := runScenario(t, scenario(t, m.scenario), driver); !strings.Contains(r.Failure, m.explanation) {
 				t.Errorf("want a failure with %q, got:\n%s", m.explanation, explain(r))

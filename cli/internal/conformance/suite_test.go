@@ -115,9 +115,10 @@ func TestClients_PassEveryScenario(t *testing.T) {
 	}
 	drivers := allDrivers(t)
 	for i, driver := range drivers {
+		language, _, _ := strings.Cut(filepath.Base(driver), "-") // python-asyncio counts as python
 		for j, s := range scenarios {
 			t.Run(filepath.Base(driver)+"/"+s.Name, func(t *testing.T) {
-				sample.OneIn(t, len(drivers), i+j) // a sample runs each scenario with one driver
+				sample.OneIn(t, language+"-driver", len(drivers), i+j) // a sample runs each scenario with one driver
 				t.Parallel()
 				if r := runScenario(t, s, driver); r.Failure != "" || r.Skipped != "" {
 					t.Error(r.Skipped + explain(r))

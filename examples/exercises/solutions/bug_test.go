@@ -81,7 +81,7 @@ func TestPlantedBugs(t *testing.T) {
 					checkEditsOutside(t, file, wrong)
 				}
 			}
-			sample.OneIn(t, len(rows), i)
+			sample.OneIn(t, "exercise-4", len(rows), i)
 			t.Parallel()
 			repository := newRepository(t)
 			for range *runs {

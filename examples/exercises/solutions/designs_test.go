@@ -23,7 +23,7 @@ func TestOtherDesigns(t *testing.T) {
 		}
 		work := solution(t, filepath.Join(filepath.Dir(filepath.Dir(file)), "go"))
 		applyEdits(t, filepath.Dir(work), edits)
-		sample.OneIn(t, 3, index)
+		sample.OneIn(t, "exercise-"+number, 3, index)
 		if r := check(t, number, work); r.Failure != nil {
 			t.Errorf("a correct solution failed")
 		}

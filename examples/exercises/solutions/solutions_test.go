@@ -252,7 +252,7 @@ func TestWrongSolutions(t *testing.T) {
 			w.expect(t, check(t, "--stage", w.stage, number, work))
 			return
 		}
-		sample.OneIn(t, 16, index) // only now, so that every run checks that the edits still apply
+		sample.OneIn(t, "exercise-"+number, 16, index) // only now, so that every run checks that the edits still apply
 		w.expect(t, check(t, "--hint", number, work))
 	}, "wrong/*.txt")
 }
