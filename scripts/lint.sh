@@ -62,6 +62,12 @@ else
   echo 'lint: shellcheck is not installed, so the shell scripts are not checked'
 fi
 
+if command -v actionlint >/dev/null; then
+  check actionlint . actionlint .github/workflows/ci.yml
+else
+  echo 'lint: actionlint is not installed, so the GitHub Actions workflow is not checked'
+fi
+
 interpreter=${PYTHON:-python3}
 if "$interpreter" -c 'import mypy, ruff' 2>/dev/null; then
   check ruff . "$interpreter" -m ruff check --no-cache "${python[@]}"
