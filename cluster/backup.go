@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/disk"
+	"leasehold/cluster/internal/replica"
 	"leasehold/fsm"
 	"leasehold/lease"
 )
@@ -144,7 +145,7 @@ func Restore(state *lease.Table, to Restoration) (uint64, error) {
 	}
 	e := endAllGrants(state, to.Node, lease.Entry{Index: after, Term: state.Applied().Term + 1, At: now.UnixMilli()})
 
-	incarnation := randomID()
+	incarnation := replica.RandomID()
 	dir := &disk.Folder{Path: to.Path, Logger: hclog.NewNullLogger()}
 	id := Identity{
 		ID: to.Node.ID, Address: to.Node.Address, Incarnation: incarnation, ClusterID: state.ClusterID(), Formed: true,

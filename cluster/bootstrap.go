@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/internal/replica"
 	"leasehold/transport"
 )
 
@@ -45,7 +46,7 @@ const (
 	formationRetry = 150 * time.Millisecond
 	// listenFor is how long an initial member listens for probes. It is longer than the
 	// interval between two probes from a running member.
-	listenFor = reachableFor
+	listenFor = replica.ReachableFor
 )
 
 func errNoFounders(id string) error {
@@ -54,7 +55,7 @@ func errNoFounders(id string) error {
 
 // formOrJoin forms the cluster with the other initial members, or joins a cluster that exists.
 func (m *membership) formOrJoin(ctx context.Context) error {
-	if id := m.node.identity.get(); id.Founders != nil { // An earlier process crashed in step 3.
+	if id := m.node.replica.Identity(); id.Founders != nil { // An earlier process crashed in step 3.
 		return m.bootstrap(id.Founders, id.FoundersAt)
 	}
 	pause := time.Duration(0)
@@ -67,12 +68,12 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 		case from := <-m.claims:
 			m.mayForm.Store(false)
 			// The claimant is saved, so that this node still knows about its cluster after a restart.
-			if err := m.node.identity.update(func(id *Identity) { id.Claimants = appendRecent(id.Claimants, from.Address) }); err != nil {
+			if err := m.node.replica.UpdateIdentity(func(id *Identity) { id.Claimants = appendRecent(id.Claimants, from.Address) }); err != nil {
 				return err
 			}
 			// The next attempt also probes the sender of the claim (life.go). Wait first, so that
 			// repeated claims cannot cause a busy loop.
-			if err := sleep(ctx, formationRetry); err != nil {
+			if err := replica.Sleep(ctx, formationRetry); err != nil {
 				return err
 			}
 		case <-ctx.Done():
@@ -82,7 +83,7 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 		if waiting == "" || err != nil {
 			return err
 		}
-		m.node.setWaiting(waiting)
+		m.node.replica.SetWaiting(waiting)
 		pause = formationRetry
 	}
 }
@@ -91,7 +92,7 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 // now a member. If the previous round of probes found all initial members, seen holds their
 // incarnations.
 func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) (waiting string, err error) {
-	n, me := m.node, m.node.identity.get()
+	n, me := m.node, m.node.replica.Identity()
 	responses := m.probeAll(ctx, m.configuredAddresses())
 	m.noteListedLife(responses)
 	var members []string // addresses
@@ -195,7 +196,7 @@ func (m *membership) errOtherList(what string, listed map[string]string) error {
 // first Raft configuration.
 func (m *membership) bootstrap(founders, addresses map[string]string) error {
 	n := m.node
-	err := n.identity.update(func(id *Identity) {
+	err := n.replica.UpdateIdentity(func(id *Identity) {
 		id.Founders, id.FoundersAt, id.Claimants = founders, addresses, nil
 		id.Address, id.AddressSince = addresses[id.ID], 1
 	})
@@ -210,22 +211,22 @@ func (m *membership) bootstrap(founders, addresses map[string]string) error {
 			Suffrage: raft.Voter, ID: raft.ServerID(p.ID), Address: raft.ServerAddress(p.Address),
 		})
 	}
-	err = raft.BootstrapCluster(n.raftConfig(), n.stores.Log, n.stores.Stable, n.stores.Snapshots, n.shim, first)
+	err = raft.BootstrapCluster(n.raftConfig(), n.replica.Stores.Log, n.replica.Stores.Stable, n.replica.Stores.Snapshots, n.shim, first)
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		// BootstrapCluster writes a term and then the configuration, and refuses if there is a term.
 		// An earlier attempt crashed between the two writes.
-		err = n.stores.Log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(first)})
+		err = n.replica.Stores.Log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(first)})
 	}
 	if err != nil {
 		return fmt.Errorf("save the first configuration: %w", err)
 	}
-	return n.identity.update(func(id *Identity) { id.Formed = true })
+	return n.replica.UpdateIdentity(func(id *Identity) { id.Formed = true })
 }
 
 // configuredAddresses returns the addresses in --join and --cluster, and the addresses of nodes
 // that have claimed this node as a member of their cluster (life.go).
 func (m *membership) configuredAddresses() []string {
-	all := slices.Concat(m.node.cfg.Join, m.node.identity.get().Claimants)
+	all := slices.Concat(m.node.cfg.Join, m.node.replica.Identity().Claimants)
 	for _, p := range sortedPeers(m.node.cfg.Founders) {
 		all = append(all, p.Address)
 	}
@@ -247,15 +248,6 @@ func peersOf(addresses map[string]string) []Peer {
 		peers = append(peers, Peer{id, address})
 	}
 	return sortedPeers(peers)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // probeResponse is the outcome of one probe of an address.
@@ -300,7 +292,7 @@ func (m *membership) probeAll(ctx context.Context, addresses []string) []probeRe
 
 // probeEndpoints probes all IP addresses of a name concurrently.
 func (m *membership) probeEndpoints(ctx context.Context, address string) []probeResponse {
-	endpoints, err := m.node.transport.Resolve(ctx, address)
+	endpoints, err := m.node.replica.Transport.Resolve(ctx, address)
 	if err != nil {
 		return []probeResponse{{address: address, err: err}}
 	}
@@ -336,7 +328,7 @@ func (m *membership) probe(ctx context.Context, address string) (transport.Hello
 // probeEndpoint sends one probe. A refusal counts as a response if it identifies the node.
 func (m *membership) probeEndpoint(ctx context.Context, address, endpoint string) probeResponse {
 	r := probeResponse{address: address, endpoint: endpoint}
-	probe, err := m.node.transport.ProbeTarget(ctx, transport.Target{Address: address, Endpoint: endpoint, RoundTrip: probeTimeout})
+	probe, err := m.node.replica.Transport.ProbeTarget(ctx, transport.Target{Address: address, Endpoint: endpoint, RoundTrip: replica.ProbeTimeout})
 	if refused, ok := errors.AsType[*transport.RefusedError](err); ok && refused.From.Incarnation != "" {
 		r.hello = refused.From
 	} else if err != nil {
@@ -371,7 +363,7 @@ func briefCause(err error) string {
 		return errno.Error()
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Sprintf("no response within %v", probeTimeout)
+		return fmt.Sprintf("no response within %v", replica.ProbeTimeout)
 	}
 	if cause := errors.Unwrap(err); cause != nil {
 		err = cause // without the address

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leasehold/cluster/internal/replica"
 )
 
 // The leader changes one member at a time, each with its own log entry, so that any majority of the
@@ -77,9 +79,9 @@ func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memb
 		if _, err := n.requireLeader(ctx); err != nil { // An earlier change may have transferred leadership.
 			return 0, err
 		}
-		servers, index := n.committed.get()
-		if !slices.Equal(servers, n.servers()) { // An earlier caller gave up, and its change is still uncommitted.
-			if sleep(ctx, changePoll) != nil {
+		servers, index := n.replica.Committed()
+		if !slices.Equal(servers, n.replica.Servers()) { // An earlier caller gave up, and its change is still uncommitted.
+			if replica.Sleep(ctx, changePoll) != nil {
 				return 0, errChangeInProgress()
 			}
 			continue
@@ -91,7 +93,7 @@ func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memb
 		if err := m.checkMajority(ctx, servers, c); err != nil {
 			return 0, err
 		}
-		if c.remove && c.member.ID == raftID(n.identity.get()) {
+		if c.remove && c.member.ID == n.replica.RaftID() {
 			return 0, m.handOver(ctx)
 		}
 		if err := m.commit(ctx, c, index); err != nil {
@@ -113,9 +115,9 @@ const changePoll = 10 * time.Millisecond
 // A configuration takes effect as soon as it is appended. Without such a majority, the cluster
 // would stop, and the change could never be undone.
 func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c *memberChange) error {
-	voters := votersOf(c.applyTo(servers))
+	voters := replica.VotersOf(c.applyTo(servers))
 	if len(voters) == 0 {
-		return &Unsafe{fmt.Sprintf("%s is the only voter; to shut down the cluster, stop that node", peerOf(c.member.ID, c.member.Address).ID)}
+		return &Unsafe{fmt.Sprintf("%s is the only voter; to shut down the cluster, stop that node", replica.NodeID(c.member.ID))}
 	}
 	majority := len(voters)/2 + 1
 	hasMajority := func(silent []raft.Server) bool { return len(voters)-len(silent) >= majority }
@@ -123,7 +125,7 @@ func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c
 	// first wait for all voters. A voter may crash during that wait, so the decision is based on a
 	// second wait, which needs only a majority and c.needs.
 	var silent []raft.Server
-	if len(voters) != len(votersOf(servers)) {
+	if len(voters) != len(replica.VotersOf(servers)) {
 		silent = m.awaitConfirmations(ctx, voters, func(silent []raft.Server) bool { return len(silent) == 0 })
 	}
 	missing := m.trackConfirmations(c.needs)
@@ -134,17 +136,17 @@ func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c
 	if _, err := m.node.requireLeader(ctx); err != nil { // Only a leader receives confirmations.
 		return err
 	}
-	responding := without(voters, silent)
+	responding := replica.Without(voters, silent)
 	switch {
 	case ctx.Err() != nil:
 		return &Unavailable{NoQuorum, "the voters did not respond before the request ended"}
 	case enough(silent):
 		return nil
 	case hasMajority(silent):
-		return &Unsafe{"the change needs these members, which are down or behind: " + strings.Join(names(missing()), ", ")}
+		return &Unsafe{"the change needs these members, which are down or behind: " + strings.Join(replica.NodeIDs(missing()), ", ")}
 	}
 	return &Unsafe{fmt.Sprintf("after this change, %d of %d voters would respond (%s), but a majority is %d: the cluster would stop, and the change could not be undone. Down or behind: %s",
-		len(responding), len(voters), strings.Join(names(responding), ", "), majority, strings.Join(names(without(voters, responding)), ", "))}
+		len(responding), len(voters), strings.Join(replica.NodeIDs(responding), ", "), majority, strings.Join(replica.NodeIDs(replica.Without(voters, responding)), ", "))}
 }
 
 // awaitConfirmations waits for members to confirm every entry that is committed now, in response to
@@ -152,9 +154,9 @@ func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c
 // as soon as done(silent) is true or the time is up.
 func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Server, done func(silent []raft.Server) bool) []raft.Server {
 	n := m.node
-	ctx, cancel := context.WithTimeout(ctx, max(reachableFor, 2*n.cfg.HeartbeatTimeout))
+	ctx, cancel := context.WithTimeout(ctx, max(replica.ReachableFor, 2*n.cfg.HeartbeatTimeout))
 	defer cancel()
-	begun, committed, me := time.Now(), n.raft.CommitIndex(), raftID(n.identity.get())
+	begun, committed, me := time.Now(), n.raft.CommitIndex(), n.replica.RaftID()
 	silent := slices.Clone(members)
 	for {
 		silent = slices.DeleteFunc(silent, func(s raft.Server) bool {
@@ -162,7 +164,7 @@ func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Serv
 			return s.ID == me || index >= committed && sentAt.After(begun)
 		})
 		// Only a leader receives confirmations, so a node that has stepped down stops waiting.
-		if done(silent) || n.leading.Load() == nil || sleep(ctx, changePoll) != nil {
+		if done(silent) || n.leading.Load() == nil || replica.Sleep(ctx, changePoll) != nil {
 			return silent
 		}
 	}
@@ -188,7 +190,7 @@ func (m *membership) trackConfirmations(members []raft.Server) (missing func() [
 // the meantime.
 func (m *membership) commit(ctx context.Context, c *memberChange, index uint64) error {
 	n, s := m.node, c.member
-	if id := peerOf(s.ID, s.Address).ID; c.remove {
+	if id := replica.NodeID(s.ID); c.remove {
 		n.log.Info("membership change", "removed", id, "address", s.Address)
 	} else {
 		n.log.Info("membership change", "node", id, "address", s.Address, "as", strings.ToLower(s.Suffrage.String()))
@@ -237,13 +239,13 @@ func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
 	var target raft.ServerID // Once this is set, a new node that joins with the same ID is not removed.
 	return n.members.change(ctx, func(servers []raft.Server) (*memberChange, error) {
 		for _, s := range servers {
-			if s.ID == target || target == "" && peerOf(s.ID, s.Address).ID == id {
+			if s.ID == target || target == "" && replica.NodeID(s.ID) == id {
 				target = s.ID
 				return &memberChange{member: s, remove: true}, nil
 			}
 		}
 		if target == "" {
-			return nil, &NoMember{id, names(servers)}
+			return nil, &NoMember{id, replica.NodeIDs(servers)}
 		}
 		return nil, nil
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/internal/replica"
 	"leasehold/fsm"
 	"leasehold/transport"
 )
@@ -34,7 +35,7 @@ const (
 	maxWaitingMarks = 256
 	// divergedLinger is how long a diverged node keeps responding to probes before it exits. This
 	// gives its peers time to see the difference and report it in their metrics.
-	divergedLinger = 3 * probeInterval
+	divergedLinger = 3 * replica.ProbeInterval
 )
 
 // DivergedError reports that a node's state differed from the state of a majority. The node refuses
@@ -97,7 +98,7 @@ func (d *divergence) check(members []raft.Server) *DivergedError {
 	var against []string
 	var index uint64
 	for _, s := range members {
-		id := peerOf(s.ID, s.Address).ID
+		id := replica.NodeID(s.ID)
 		if id == n.cfg.ID {
 			continue
 		}
@@ -107,7 +108,7 @@ func (d *divergence) check(members []raft.Server) *DivergedError {
 		}
 		current[s.ID] = c
 		contact, differed := n.peers.contact(id), c.differs
-		c.update(contact.hello.Marks, n.machine, applied)
+		c.update(contact.Hello.Marks, n.machine, applied)
 		if !c.differs {
 			continue
 		}
@@ -115,13 +116,13 @@ func (d *divergence) check(members []raft.Server) *DivergedError {
 		if !differed {
 			n.log.Error("the state of a peer differs from the state of this node", "node", id, "index", c.index)
 		}
-		if s.Suffrage == raft.Voter && contact.isReachable() {
+		if s.Suffrage == raft.Voter && contact.IsReachable() {
 			against, index = append(against, id), max(index, c.index)
 		}
 	}
 	d.comparisons = current
 	d.differing.Store(differing)
-	if len(against) < majorityOf(members) {
+	if len(against) < replica.MajorityOf(members) {
 		return nil
 	}
 	n.log.Error("this node has diverged and stops", "differs_from", strings.Join(against, ","), "index", index)
@@ -135,23 +136,12 @@ func (d *divergence) stop(err *DivergedError) {
 	n.withdrawal.begin(err)
 	linger := time.NewTimer(divergedLinger)
 	defer linger.Stop()
-	if failed := n.identity.update(func(id *Identity) { id.DivergedAt = err.Index }); failed != nil {
+	if failed := n.replica.UpdateIdentity(func(id *Identity) { id.DivergedAt = err.Index }); failed != nil {
 		n.log.Error("failed to record the divergence; do not restart this node with its data directory", "error", failed)
 	}
 	select {
 	case <-linger.C:
 	case <-n.closing.Done():
 	}
-	n.fail(err)
-}
-
-// majorityOf returns the size of a majority of the voters among members.
-func majorityOf(members []raft.Server) int {
-	voters := 0
-	for _, s := range members {
-		if s.Suffrage == raft.Voter {
-			voters++
-		}
-	}
-	return voters/2 + 1
+	n.replica.Fail(err)
 }

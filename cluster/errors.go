@@ -143,7 +143,7 @@ func (n *Node) transferringError() *Unavailable {
 }
 
 func (n *Node) noLeaderError() *Unavailable {
-	if waiting := n.waitingFor(); waiting != "" {
+	if waiting := n.replica.WaitingFor(); waiting != "" {
 		return &Unavailable{NoLeader, "there is no cluster yet: " + waiting}
 	}
 	if l := n.leading.Load(); l != nil && l.ctx.Err() == nil && !l.hasServed() {

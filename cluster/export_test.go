@@ -28,11 +28,11 @@ type Snapshot struct {
 
 // Snapshot reads the latest snapshot of this node.
 func (n *Node) Snapshot() (s Snapshot, err error) {
-	list, err := n.stores.Snapshots.List()
+	list, err := n.replica.Stores.Snapshots.List()
 	if err != nil || len(list) == 0 {
 		return s, errors.Join(err, errors.New("no snapshot"))
 	}
-	meta, in, err := n.stores.Snapshots.Open(list[0].ID)
+	meta, in, err := n.replica.Stores.Snapshots.Open(list[0].ID)
 	if err != nil {
 		return s, err
 	}
@@ -47,7 +47,7 @@ func (s Snapshot) Index() uint64 { return s.meta.Index }
 
 // Send sends an InstallSnapshot request with the given term, even if this node is not the leader.
 func (n *Node) Send(s Snapshot, to *Node, term uint64) error {
-	return n.sendSnapshot(n.shim.NetworkTransport, raftfix.Route(raftID(to.identity.get()), raft.ServerAddress(to.cfg.Address)), s, to, term)
+	return n.sendSnapshot(n.shim.NetworkTransport, raftfix.Route(to.replica.RaftID(), raft.ServerAddress(to.cfg.Address)), s, to, term)
 }
 
 // SendThroughShim is Send with the checks that apply to the requests of this node's Raft.
@@ -57,7 +57,7 @@ func (n *Node) SendThroughShim(s Snapshot, to *Node, term uint64) error {
 
 func (n *Node) sendSnapshot(by raft.Transport, target raft.ServerAddress, s Snapshot, to *Node, term uint64) error {
 	self := []byte(n.cfg.Address)
-	return by.InstallSnapshot(raftID(to.identity.get()), target, &raft.InstallSnapshotRequest{
+	return by.InstallSnapshot(to.replica.RaftID(), target, &raft.InstallSnapshotRequest{
 		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: self},
 		SnapshotVersion: s.meta.Version, Term: term, Leader: self,
 		LastLogIndex: s.meta.Index, LastLogTerm: s.meta.Term, Size: s.meta.Size,
@@ -85,7 +85,7 @@ func (n *Node) Propose(c lease.Command) (outcome func() (err error, known bool))
 
 // Heartbeat sends an empty AppendEntries request with the given term, as a leader would.
 func (n *Node) Heartbeat(to *Node, term uint64) error {
-	id, self := raftID(to.identity.get()), []byte(n.cfg.Address)
+	id, self := to.replica.RaftID(), []byte(n.cfg.Address)
 	return n.shim.NetworkTransport.AppendEntries(id, raftfix.Route(id, raft.ServerAddress(to.cfg.Address)), &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: self},
 		Term:      term,
@@ -104,9 +104,9 @@ var (
 func (n *Node) TransferUnchecked(id string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), transferStepTimeout)
 	defer cancel()
-	for _, s := range n.servers() {
+	for _, s := range n.replica.Servers() {
 		if string(s.ID) == id {
-			return n.shim.Transfer(ctx, s, n.failed)
+			return n.shim.Transfer(ctx, s, n.replica.Failed())
 		}
 	}
 	return &NoMember{ID: id}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/internal/replica"
 	"leasehold/transport"
 )
 
@@ -132,8 +133,8 @@ func (f *fastFailover) run(ctx context.Context) {
 	var quiet silence
 	for {
 		select {
-		case <-n.transport.Disconnects():
-			if !n.transport.ConnectedFrom(n.knownLeader().ID) { // The last contact is final only after this check.
+		case <-n.replica.Transport.Disconnects():
+			if !n.replica.Transport.ConnectedFrom(n.knownLeader().ID) { // The last contact is final only after this check.
 				f.investigate(ctx, &suspicion{leaderContact: n.leaderContact()})
 			}
 		case <-tick.C:
@@ -215,7 +216,7 @@ func (s *suspicion) isResolved() bool {
 	case s.silent:
 		return s.hasHeardLeader()
 	default:
-		return n.transport.ConnectedFrom(leader)
+		return n.replica.Transport.ConnectedFrom(leader)
 	}
 }
 
@@ -254,7 +255,7 @@ func (s *suspicion) advance() {
 
 // hasRefused reports whether a node's address has refused a connection during this suspicion.
 func (s *suspicion) hasRefused(id string) bool {
-	return !s.node.peers.contact(id).connRefusedAt.Before(s.began)
+	return !s.node.peers.contact(id).ConnRefusedAt.Before(s.began)
 }
 
 // witness is a voter that has reported the loss of the leader.
@@ -265,12 +266,12 @@ type witness struct {
 
 // collect returns the witnesses, the number of voters, and how many of those may still report.
 func (s *suspicion) collect() (witnesses []witness, voters, pending int) {
-	for _, server := range s.node.servers() {
+	for _, server := range s.node.replica.Servers() {
 		if server.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		id := peerOf(server.ID, server.Address).ID
+		id := replica.NodeID(server.ID)
 		if report := s.reportOf(id); report != nil && report.Term == s.term {
 			witnesses = append(witnesses, witness{id, *report})
 		} else if id != s.leader && !s.hasRefused(id) {
@@ -285,8 +286,8 @@ func (s *suspicion) reportOf(id string) *transport.CrashReport {
 	if id == s.node.cfg.ID {
 		return s.node.failover.report()
 	}
-	if c := s.node.peers.contact(id); !c.heard.Before(s.began) {
-		return c.hello.Crash
+	if c := s.node.peers.contact(id); !c.Heard.Before(s.began) {
+		return c.Hello.Crash
 	}
 	return nil
 }

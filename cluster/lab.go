@@ -130,7 +130,7 @@ type wallShiftLog struct {
 }
 
 func (l wallShiftLog) StoreLogs(entries []*raft.Log) error {
-	if n := l.node; n.started() && n.raft.State() == raft.Leader {
+	if n := l.node; n.replica.Started() && n.raft.State() == raft.Leader {
 		shift := n.cfg.Lab.WallShift()
 		for _, entry := range entries {
 			entry.AppendedAt = entry.AppendedAt.Add(shift)

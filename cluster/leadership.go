@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leasehold/cluster/expiry"
+	"leasehold/cluster/internal/replica"
 	"leasehold/lease"
 )
 
@@ -126,9 +127,9 @@ func isLead(r lease.Result) bool { return len(r.Events) == 1 && r.Events[0].Kind
 // proposeLead proposes this term's Lead entry, and retries until it is applied or the leadership
 // ends. A duplicate Lead in the same term is harmless.
 func (l *leadership) proposeLead() (lease.Result, error) {
-	clusterID := l.node.identity.get().ClusterID
+	clusterID := l.node.replica.Identity().ClusterID
 	if clusterID == "" {
-		clusterID = randomID()
+		clusterID = replica.RandomID()
 	}
 	lead := lease.Lead{Node: l.node.cfg.ID, Address: l.node.cfg.Address, ClusterID: clusterID}
 	for {

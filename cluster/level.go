@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"leasehold/cluster/internal/replica"
 	"leasehold/lease"
 	"leasehold/transport"
 )
@@ -43,7 +44,7 @@ func (n *Node) checkSupport(ctx context.Context, level int) error {
 	if level == 1 || level <= n.stateLevel() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, reachableFor)
+	ctx, cancel := context.WithTimeout(ctx, replica.ReachableFor)
 	defer cancel()
 	begun := time.Now()
 	n.peers.probeNow()
@@ -52,7 +53,7 @@ func (n *Node) checkSupport(ctx context.Context, level int) error {
 		if obstacles == nil {
 			return nil
 		}
-		if isFinal || sleep(ctx, changePoll) != nil {
+		if isFinal || replica.Sleep(ctx, changePoll) != nil {
 			return &LimitError{NotUpgraded, fmt.Sprintf("the first request of level %d needs every member to confirm that it supports that level, but %s",
 				level, strings.Join(obstacles, ", and "))}
 		}
@@ -63,15 +64,15 @@ func (n *Node) checkSupport(ctx context.Context, level int) error {
 // after the given time. The result is final unless such a response may still arrive.
 func (n *Node) obstaclesTo(level int, since time.Time) (obstacles []string, isFinal bool) {
 	isFinal = true
-	for _, s := range n.servers() {
-		id := peerOf(s.ID, s.Address).ID
+	for _, s := range n.replica.Servers() {
+		id := replica.NodeID(s.ID)
 		c := n.peers.contact(id)
 		switch {
 		case id == n.cfg.ID && n.level() >= level:
-		case id != n.cfg.ID && !c.asked.After(since):
+		case id != n.cfg.ID && !c.Asked.After(since):
 			obstacles = append(obstacles, id+" does not respond (start it or remove it)")
-			isFinal = isFinal && !c.connRefusedAt.Before(since)
-		case levelOf(c.hello) < level:
+			isFinal = isFinal && !c.ConnRefusedAt.Before(since)
+		case levelOf(c.Hello) < level:
 			obstacles = append(obstacles, id+" runs an older version")
 		}
 	}

@@ -93,8 +93,8 @@ func isOtherLife(me Identity, h transport.Hello) bool {
 // above all indexes of the earlier lives (backup.go), so any two indexes give the order. AddressSince
 // is preferred because it does not grow, so both nodes reach the same result.
 func (m *membership) compareLife(h transport.Hello) int {
-	last, _ := m.node.stores.Log.LastIndex()
-	mine := cmp.Or(m.node.identity.get().AddressSince, last, m.node.snapshotIndex())
+	last, _ := m.node.replica.Stores.Log.LastIndex()
+	mine := cmp.Or(m.node.replica.Identity().AddressSince, last, m.node.replica.SnapshotIndex())
 	theirs := cmp.Or(h.AddressSince, h.LastIndex)
 	if mine == 0 || theirs == 0 {
 		return 0
@@ -112,12 +112,12 @@ func (m *membership) willGiveWay(h transport.Hello) bool {
 
 // checkNoConflict stops a starting member if it finds a conflict.
 func (m *membership) checkNoConflict(ctx context.Context) error {
-	n, me := m.node, m.node.identity.get()
-	last, err := n.stores.Log.LastIndex()
+	n, me := m.node, m.node.replica.Identity()
+	last, err := n.replica.Stores.Log.LastIndex()
 	if err != nil {
 		return err
 	}
-	justRestored := m.isSoleFounder() && last == 0 && n.snapshotIndex() <= me.AddressSince
+	justRestored := m.isSoleFounder() && last == 0 && n.replica.SnapshotIndex() <= me.AddressSince
 	m.isUnprovenRestore.Store(justRestored)
 	defer m.isUnprovenRestore.Store(false)
 	addresses := m.configuredAddresses()
@@ -149,7 +149,7 @@ func (m *membership) checkNoConflict(ctx context.Context) error {
 	// AddressSince is 1 in a life that did not begin with a restore, unless the node has moved or joined.
 	if justRestored || me.AddressSince > 1 && len(m.storedConfig().servers) == 1 {
 		select {
-		case <-n.failed:
+		case <-n.replica.Failed():
 		case <-time.After(listenFor):
 		}
 	}
@@ -162,7 +162,7 @@ func isOtherCluster(me Identity, h transport.Hello) bool {
 
 // isSoleFounder reports whether this node is the sole initial member of its cluster.
 func (m *membership) isSoleFounder() bool {
-	me := m.node.identity.get()
+	me := m.node.replica.Identity()
 	return len(me.Founders) == 1 && me.Founders[me.ID] == me.Incarnation
 }
 
@@ -176,7 +176,7 @@ func formedWithout(me Identity, h transport.Hello) bool {
 // from another cluster to m.claims. It drops the claim instead of blocking, because the other node
 // repeats its probe.
 func (m *membership) noteClaim(from transport.Hello) {
-	me, address := m.node.identity.get(), m.node.cfg.Address
+	me, address := m.node.replica.Identity(), m.node.cfg.Address
 	if !from.Running || !formedWithout(me, from) || checkApplicant(from) != nil {
 		return
 	}
@@ -216,14 +216,14 @@ func (m *membership) noteClaim(from transport.Hello) {
 // without a quorum stops itself (handleRefusal). Its peers may still count it for a moment, so their
 // claims are ignored until they have noticed. Versions without a level do not report their quorum.
 func (m *membership) yieldsTo(claimant transport.Hello) bool {
-	if claimant.NoQuorum && m.node.started() && m.compareLife(claimant) < 0 {
+	if claimant.NoQuorum && m.node.replica.Started() && m.compareLife(claimant) < 0 {
 		m.yieldAfter = time.Now().Add(m.node.cfg.FailoverBound())
 	}
 	if claimant.Level == 0 || claimant.NoQuorum || time.Now().Before(m.yieldAfter) {
 		return false
 	}
-	if m.node.started() {
-		return len(m.node.servers()) == 1
+	if m.node.replica.Started() {
+		return len(m.node.replica.Servers()) == 1
 	}
 	return len(m.storedConfig().servers) == 1
 }
@@ -233,7 +233,7 @@ func (m *membership) yieldsTo(claimant transport.Hello) bool {
 func (m *membership) handleClaim(from transport.Hello) {
 	// Check isSoleFounder again, because this node may have joined the claimant's cluster since the
 	// claim arrived.
-	if me := m.node.identity.get(); m.isSoleFounder() {
+	if me := m.node.replica.Identity(); m.isSoleFounder() {
 		detail := describeSecondCluster(me, from)
 		m.stop(func(id *Identity) { id.Conflict, id.Claimants = detail, appendRecent(id.Claimants, from.Address) }, &ConflictError{me.ID, detail})
 	}

@@ -32,7 +32,7 @@ type LogPage struct {
 // Log decodes up to limit entries of this node's Raft log, starting at the index from. The last
 // entries may not be committed yet.
 func (n *Node) Log(from uint64, limit int) (LogPage, error) {
-	return readLog(n.stores.Log, from, limit)
+	return readLog(n.replica.Stores.Log, from, limit)
 }
 
 func readLog(log raft.LogStore, from uint64, limit int) (LogPage, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/internal/raftfix"
+	"leasehold/cluster/internal/replica"
 	"leasehold/faults"
 )
 
@@ -37,7 +38,7 @@ func (n *Node) newShim(cfg raftfix.Config) *raftfix.Shim {
 
 // link derives the state of a link from the faults. The newest limit applies.
 func (m *Manual) link(member raft.ServerID) raftfix.Link {
-	peer := peerOf(member, "").ID
+	peer := replica.NodeID(member)
 	link := raftfix.Link{Limit: math.MaxUint64}
 	for a := range m.node.cfg.Lab.OnLink(peer, faults.Out) {
 		switch a.Fault.Kind {
@@ -88,7 +89,7 @@ func (m *Manual) checkRunning() error {
 	switch {
 	case m.stopping.Load():
 		return &Unavailable{NoLeader, m.node.cfg.ID + " is shutting down"}
-	case !m.node.started():
+	case !m.node.replica.Started():
 		return m.node.noLeaderError()
 	}
 	return nil
@@ -103,7 +104,7 @@ func (m *Manual) stop(ctx context.Context) {
 		return
 	}
 	m.stopping.Store(true)
-	if m.node.started() && m.node.Err() == nil {
+	if m.node.replica.Started() && m.node.Err() == nil {
 		ctx, cancel := withResponseTimeout(ctx)
 		defer cancel()
 		m.raft.Resign(ctx)

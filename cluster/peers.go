@@ -11,20 +11,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/internal/replica"
 	"leasehold/internal/oserr"
 	"leasehold/transport"
 )
 
-const (
-	probeInterval = 200 * time.Millisecond
-	// probeTimeout limits each round trip of a probe. It is short so that a peer that comes back is
-	// noticed soon: a new attempt is faster than waiting for TCP to retransmit.
-	probeTimeout = 500 * time.Millisecond
-	// reachableFor is how long a peer counts as reachable after its last response.
-	reachableFor = probeInterval + probeTimeout + 100*time.Millisecond
-)
-
-// peers is this node's view of the other nodes. It probes each of them every probeInterval, which
+// peers is this node's view of the other nodes. It probes each of them at a fixed interval, which
 // shows whether the node is reachable. It also probes immediately when a read must rule out a newer
 // leader (readindex.go), and when the leader may have failed (fastfailover.go).
 type peers struct {
@@ -44,7 +36,7 @@ func newPeers(n *Node) *peers {
 func (p *peers) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	tick := time.NewTicker(probeInterval)
+	tick := time.NewTicker(replica.ProbeInterval)
 	defer tick.Stop()
 	for {
 		p.update(ctx, &wg)
@@ -61,7 +53,7 @@ func (p *peers) update(ctx context.Context, wg *sync.WaitGroup) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	wanted := make(map[string]bool)
-	for _, s := range p.node.servers() {
+	for _, s := range p.node.replica.Servers() {
 		peer := peerOf(s.ID, s.Address)
 		if peer.ID == p.node.cfg.ID {
 			continue
@@ -106,15 +98,15 @@ func (p *peers) probeNowLocked() {
 func (p *peers) reachable() (ids []string, voters int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, s := range p.node.servers() {
+	for _, s := range p.node.replica.Servers() {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		id := peerOf(s.ID, s.Address).ID
+		id := replica.NodeID(s.ID)
 		if id == p.node.cfg.ID {
 			ids = append(ids, id)
-		} else if l := p.links[id]; l != nil && l.contact.isReachable() {
+		} else if l := p.links[id]; l != nil && l.contact.IsReachable() {
 			ids = append(ids, id)
 		}
 	}
@@ -128,28 +120,28 @@ func (p *peers) status() []PeerStatus {
 	defer p.mu.Unlock()
 	var all []PeerStatus
 	for _, l := range p.links {
-		all = append(all, PeerStatus{Peer: l.peer, Reachable: l.contact.isReachable(), LastHeard: l.contact.ago()})
+		all = append(all, PeerStatus{Peer: l.peer, Reachable: l.contact.IsReachable(), LastHeard: l.contact.Ago()})
 	}
 	slices.SortFunc(all, func(a, b PeerStatus) int { return strings.Compare(a.ID, b.ID) })
 	return all
 }
 
 // contact returns what the latest probes showed about a peer, or the zero value.
-func (p *peers) contact(id string) contact {
+func (p *peers) contact(id string) replica.Contact {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.links[id]; l != nil {
 		return l.contact
 	}
-	return contact{}
+	return replica.Contact{}
 }
 
 // earlierIndex returns the last log index that a peer reported one probe ago, or 0 if it is
 // unknown.
-func (p *peers) earlierIndex(id string) uint64 { return p.contact(id).earlierIndex }
+func (p *peers) earlierIndex(id string) uint64 { return p.contact(id).EarlierIndex }
 
 // behind returns the number of committed entries that a peer lacked in its latest response.
-func (p *peers) behind(id string) uint64 { return p.contact(id).behind }
+func (p *peers) behind(id string) uint64 { return p.contact(id).Behind }
 
 // responds reports whether a member has responded recently. It is always true for this node.
 func (p *peers) responds(id string) bool {
@@ -164,7 +156,7 @@ func (p *peers) lastHeard(id string) (reachable bool, ago time.Duration) {
 		return true, 0
 	}
 	c := p.contact(id)
-	return c.isReachable(), c.ago()
+	return c.IsReachable(), c.Ago()
 }
 
 // link is the probe connection to one peer.
@@ -174,64 +166,30 @@ type link struct {
 	wake    chan struct{} // capacity 1; triggers an immediate probe
 	cancel  context.CancelFunc
 	probe   *transport.Probe // used only by runLink; nil while there is no connection
-	contact contact          // guarded by peers.mu
+	contact replica.Contact  // guarded by peers.mu
 	refusal string           // the last refusal that was logged; used only by runLink
 }
 
-// contact is what the latest probes showed about a peer.
-type contact struct {
-	asked time.Time       // when the probe of the last response was sent
-	heard time.Time       // time of the last response; zero if there was none
-	hello transport.Hello // the last response
-	// connRefusedAt is when the peer's address last refused a TCP connection, or zero if the peer
-	// has responded since.
-	connRefusedAt time.Time
-	// earlierIndex is the peer's last log index according to the response before hello, or 0.
-	earlierIndex uint64
-	// committed is this node's commit index when the last probe was sent.
-	committed uint64
-	// behind is the number of committed entries that the peer lacked. Entries that were committed
-	// since the previous probe do not count, because a peer under load always lacks them.
-	behind uint64
-	// caughtUp is the time since which the peer has kept up with the log, or zero if it does not now.
-	caughtUp time.Time
-}
-
-// next returns the contact after another response. The probe was sent at the time asked, and committed
-// is this node's commit index at that time.
-func (c contact) next(hello transport.Hello, asked time.Time, committed uint64) contact {
-	expected, wasUnreachable := c.committed, !c.isReachable()
+// nextContact returns the contact after another response. The probe was sent at the time asked, and
+// committed is this node's commit index at that time.
+func nextContact(c replica.Contact, hello transport.Hello, asked time.Time, committed uint64) replica.Contact {
+	expected, wasUnreachable := c.Committed, !c.IsReachable()
 	if wasUnreachable { // The peer may lack everything that was committed in the meantime.
 		expected = committed
 	}
-	next := contact{
-		asked: asked, heard: time.Now(), hello: hello, earlierIndex: c.hello.LastIndex, committed: committed,
-		behind: expected - min(hello.LastIndex, expected),
+	next := replica.Contact{
+		Asked: asked, Heard: time.Now(), Hello: hello, EarlierIndex: c.Hello.LastIndex, Committed: committed,
+		Behind: expected - min(hello.LastIndex, expected),
 	}
 	// Under load, a peer whose disk is only somewhat slower than the others is always a little behind.
-	if next.behind == 0 || next.behind <= maxLag && next.workTime() < slowVoter {
-		next.caughtUp = next.heard
-		if !c.caughtUp.IsZero() && !wasUnreachable {
-			next.caughtUp = c.caughtUp
+	if next.Behind == 0 || next.Behind <= maxLag && next.WorkTime() < replica.SlowVoter {
+		next.CaughtUp = next.Heard
+		if !c.CaughtUp.IsZero() && !wasUnreachable {
+			next.CaughtUp = c.CaughtUp
 		}
 	}
 	return next
 }
-
-// ago returns the time since the peer's last response, or -1 if there was none.
-func (c contact) ago() time.Duration {
-	if c.heard.IsZero() {
-		return -1
-	}
-	return time.Since(c.heard)
-}
-
-// workTime returns how long the peer takes to store and apply entries, or 0 if it does not report that.
-func (c contact) workTime() time.Duration {
-	return time.Duration(c.hello.WorkMillis) * time.Millisecond
-}
-
-func (c contact) isReachable() bool { return !c.heard.IsZero() && c.ago() < reachableFor }
 
 // runLink probes one peer repeatedly until ctx ends.
 func (p *peers) runLink(ctx context.Context, l *link) {
@@ -258,13 +216,13 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 		}
 		if err == nil {
 			p.mu.Lock()
-			l.contact = l.contact.next(hello, asked, committed)
+			l.contact = nextContact(l.contact, hello, asked, committed)
 			p.countLocked(r, l.member, hello)
 			p.mu.Unlock()
 		} else if ctx.Err() == nil {
 			if oserr.Is(err, syscall.ECONNREFUSED) {
 				p.mu.Lock()
-				l.contact.connRefusedAt = time.Now()
+				l.contact.ConnRefusedAt = time.Now()
 				p.mu.Unlock()
 			}
 			l.failed(p.node, err)
@@ -274,16 +232,16 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 }
 
 // pauseAfterProbe returns the time until a link's next probe. On a fast link, the probes move to the
-// multiples of probeInterval, so that an idle node wakes only once for all its links. They move in
+// multiples of the interval, so that an idle node wakes only once for all its links. They move in
 // small steps, and not at all on a slow link, because a peer needs the pause to catch up: its progress
-// is judged by what was in the log one probe ago (see contact).
+// is judged by what was in the log one probe ago (see replica.Contact).
 func pauseAfterProbe(asked time.Time) time.Duration {
 	now := time.Now()
-	if now.Sub(asked) > probeInterval/10 {
-		return probeInterval
+	if now.Sub(asked) > replica.ProbeInterval/10 {
+		return replica.ProbeInterval
 	}
-	untilMultiple := now.Truncate(probeInterval).Add(probeInterval).Sub(now)
-	return max(untilMultiple, probeInterval*3/4)
+	untilMultiple := now.Truncate(replica.ProbeInterval).Add(replica.ProbeInterval).Sub(now)
+	return max(untilMultiple, replica.ProbeInterval*3/4)
 }
 
 // failed handles a probe that got no response. If the peer refuses this node, the operator must
@@ -304,15 +262,15 @@ func (l *link) failed(n *Node, err error) {
 // connect opens the connection to the peer, unless it is open.
 func (l *link) connect(ctx context.Context, n *Node) (err error) {
 	if l.probe == nil {
-		to := transport.Target{Address: l.peer.Address, Member: n.members.addressee(l.member, l.peer.Address), RoundTrip: probeTimeout}
-		l.probe, err = n.transport.ProbeTarget(ctx, to)
+		to := transport.Target{Address: l.peer.Address, Member: n.members.addressee(l.member, l.peer.Address), RoundTrip: replica.ProbeTimeout}
+		l.probe, err = n.replica.Transport.ProbeTarget(ctx, to)
 	}
 	return err
 }
 
 // sendProbe sends one probe on the open connection.
 func (l *link) sendProbe(ctx context.Context) (hello transport.Hello, err error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, replica.ProbeTimeout)
 	defer cancel()
 	hello, err = l.probe.Ask(ctx)
 	if err != nil {

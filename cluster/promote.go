@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leasehold/cluster/internal/replica"
 )
 
 // A node that joins is a nonvoter at first: it receives the log, but does not count toward a
@@ -28,15 +30,12 @@ const (
 	promotionCheck = 500 * time.Millisecond
 	// readyAfter is how long a nonvoter must have kept up with the committed log.
 	readyAfter = 3 * time.Second
-	// slowVoter is the time to store and apply entries from which a voter would make requests time out
-	// under load. Such a node is promoted only if it lacks no entries.
-	slowVoter = slowCommit * 3 / 4
 )
 
 // lead makes the automatic membership changes, such as promotions, until the leadership ends.
 func (m *membership) lead(ctx context.Context) {
-	for sleep(ctx, promotionCheck) == nil {
-		if c, _ := m.planAutomaticChange(m.node.servers()); c == nil {
+	for replica.Sleep(ctx, promotionCheck) == nil {
+		if c, _ := m.planAutomaticChange(m.node.replica.Servers()); c == nil {
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, 2*changeTimeout)
@@ -50,14 +49,14 @@ func (m *membership) lead(ctx context.Context) {
 
 // planAutomaticChange returns the next automatic membership change, or nil if none is needed.
 func (m *membership) planAutomaticChange(servers []raft.Server) (*memberChange, error) {
-	n, voters := m.node, votersOf(servers)
+	n, voters := m.node, replica.VotersOf(servers)
 	// A sole voter has no other voter that could accept its move, so it starts Raft first and then
 	// commits the move itself.
-	if len(voters) == 1 && voters[0].ID == raftID(n.identity.get()) && string(voters[0].Address) != n.cfg.Address {
+	if len(voters) == 1 && voters[0].ID == n.replica.RaftID() && string(voters[0].Address) != n.cfg.Address {
 		return planMove(servers, voters[0], n.cfg.Address), nil
 	}
-	ready := slices.DeleteFunc(without(servers, voters), func(s raft.Server) bool { return !m.isReady(s, len(voters)) })
-	behind := func(s raft.Server) uint64 { return n.peers.behind(peerOf(s.ID, s.Address).ID) }
+	ready := slices.DeleteFunc(replica.Without(servers, voters), func(s raft.Server) bool { return !m.isReady(s, len(voters)) })
+	behind := func(s raft.Server) uint64 { return n.peers.behind(replica.NodeID(s.ID)) }
 	slices.SortStableFunc(ready, func(a, b raft.Server) int { return cmp.Compare(behind(a), behind(b)) })
 	wanted := 1 + len(voters)%2
 	if len(ready) < wanted || len(voters)+wanted > maxVoters {
@@ -70,25 +69,25 @@ func (m *membership) planAutomaticChange(servers []raft.Server) (*memberChange, 
 
 // isReady reports whether a nonvoter can be added to that many voters.
 func (m *membership) isReady(s raft.Server, voters int) bool {
-	c := m.node.peers.contact(peerOf(s.ID, s.Address).ID)
-	if !c.isReachable() || !m.matches(s.ID, c.hello) || !c.hello.Formed {
+	c := m.node.peers.contact(replica.NodeID(s.ID))
+	if !c.IsReachable() || !m.matches(s.ID, c.Hello) || !c.Hello.Formed {
 		return false
 	}
-	hasKeptUp := !c.caughtUp.IsZero() && time.Since(c.caughtUp) >= readyAfter
-	return hasKeptUp || voters%2 == 0 && c.workTime() < slowVoter
+	hasKeptUp := !c.CaughtUp.IsZero() && time.Since(c.CaughtUp) >= readyAfter
+	return hasKeptUp || voters%2 == 0 && c.WorkTime() < replica.SlowVoter
 }
 
 // awaitsVote reports whether this node is a nonvoter whose promotion is due, and would let the cluster
 // tolerate the failure that an operator expects it to tolerate.
 func (m *membership) awaitsVote() bool {
-	servers, me := m.node.servers(), raftID(m.node.identity.get())
-	voters := votersOf(servers)
+	servers, me := m.node.replica.Servers(), m.node.replica.RaftID()
+	voters := replica.VotersOf(servers)
 	if slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == me }) {
 		return false
 	}
 	if len(voters) == 1 {
-		return slices.ContainsFunc(without(servers, voters), func(s raft.Server) bool {
-			return s.ID != me && m.node.peers.responds(peerOf(s.ID, s.Address).ID)
+		return slices.ContainsFunc(replica.Without(servers, voters), func(s raft.Server) bool {
+			return s.ID != me && m.node.peers.responds(replica.NodeID(s.ID))
 		})
 	}
 	return len(voters)%2 == 0 && len(voters) < maxVoters

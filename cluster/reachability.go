@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leasehold/cluster/internal/replica"
 )
 
 // Raft needs only the connections that the leader itself opens. A leader whose port is blocked
@@ -42,15 +44,15 @@ func (r *reachability) update(members []raft.Server) reachReports {
 	reports := reachReports{unreachable: make(map[string][]string)}
 	var own []string
 	for _, s := range members {
-		id := peerOf(s.ID, s.Address).ID
+		id := replica.NodeID(s.ID)
 		if s.Suffrage == raft.Voter {
 			reports.voters = append(reports.voters, id)
 		}
 		if id == self {
 			continue
 		}
-		if c := r.node.peers.contact(id); c.isReachable() && c.hello.Running {
-			reports.unreachable[id] = c.hello.Unreachable
+		if c := r.node.peers.contact(id); c.IsReachable() && c.Hello.Running {
+			reports.unreachable[id] = c.Hello.Unreachable
 		} else {
 			own = append(own, id)
 		}

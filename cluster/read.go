@@ -230,7 +230,7 @@ func viewOf(t *lease.Table, l *leadership, name string, held *lease.Lease) Lease
 // lastContact returns the time since this node heard from a leader. It returns 0 on the leader, and
 // -1 if the node has never heard from a leader.
 func (n *Node) lastContact() time.Duration {
-	if !n.started() {
+	if !n.replica.Started() {
 		return -1
 	}
 	if n.leading.Load() != nil {

@@ -90,13 +90,13 @@ func (p *peers) startRoundLocked() {
 		return
 	}
 	r.voters = make(map[raft.ServerID]raft.Server)
-	for _, s := range p.node.servers() {
+	for _, s := range p.node.replica.Servers() {
 		if s.Suffrage == raft.Voter {
 			r.voters[s.ID] = s
 		}
 	}
 	r.missing = len(r.voters)/2 + 1
-	if self := raftID(p.node.identity.get()); r.voters[self].ID == self {
+	if self := p.node.replica.RaftID(); r.voters[self].ID == self {
 		delete(r.voters, self)
 		r.missing--
 	}

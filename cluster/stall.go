@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/disk"
+	"leasehold/cluster/internal/replica"
 )
 
 // In Raft, a node remains the leader as long as its heartbeats are acknowledged, even if it serves no
@@ -29,11 +30,8 @@ const (
 	// stallLimit is how long a leader may go without progress. It is longer than the slowest write of
 	// a working disk.
 	stallLimit = disk.WriteTimeout + 2*time.Second
-	// slowCommit is the duration of a commit at which requests begin to time out, because a request
-	// waits for the previous batch as well as its own.
-	slowCommit = responseTimeout / 2
 	// slowWork is the time to store and apply a batch from which a timeout is blamed on the leader. It is
-	// lower than slowCommit, because a request also waits for followers, and sometimes for three batches.
+	// lower than replica.SlowCommit, because a request also waits for followers, and sometimes for three batches.
 	slowWork = responseTimeout / 4
 	// A leader is too slow after lateLimit late batches, each at most lateDistance batches after the
 	// previous one. A working disk also pauses now and then.
@@ -72,7 +70,7 @@ func (d *stallDetector) check(members []raft.Server, reports reachReports) error
 	n := d.node
 	switch l := n.leading.Load(); {
 	case d.cause != nil:
-		if d.withdrawalLeft -= probeInterval; d.withdrawalLeft < 0 || !d.hasSuccessor(reports) {
+		if d.withdrawalLeft -= replica.ProbeInterval; d.withdrawalLeft < 0 || !d.hasSuccessor(reports) {
 			*d = stallDetector{node: n, patientUntil: time.Now().Add(patientFor)}
 		}
 	case l == nil:
@@ -100,17 +98,17 @@ type commitProgress struct{ term, last, committed, applied uint64 }
 func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, reports reachReports) error {
 	n := d.node
 	now := commitProgress{term: l.term, last: n.raft.LastIndex(), committed: n.raft.CommitIndex(), applied: n.Applied().Index}
-	d.stuckFor, d.successors = d.stuckFor+probeInterval, nil
+	d.stuckFor, d.successors = d.stuckFor+replica.ProbeInterval, nil
 	isBehind := func(s raft.Server) bool {
 		index, _ := n.shim.Confirmed(s.ID)
-		return index < now.committed || !l.isServing() || !n.peers.responds(peerOf(s.ID, s.Address).ID)
+		return index < now.committed || !l.isServing() || !n.peers.responds(replica.NodeID(s.ID))
 	}
-	voters := votersOf(members)
+	voters := replica.VotersOf(members)
 	current := slices.DeleteFunc(slices.Clone(voters), isBehind) // This node has no confirmations, so it is missing.
 	// If no majority is up to date, any leader has to wait for the voters that are catching up, and an
 	// election would restart their requests. Even a request that is still arriving then counts as progress.
-	if 1+len(current) < majorityOf(members) || d.isPatient() {
-		for _, s := range without(voters, current) {
+	if 1+len(current) < replica.MajorityOf(members) || d.isPatient() {
+		for _, s := range replica.Without(voters, current) {
 			since := time.Since(n.shim.LastProgress(s.ID))
 			if d.stuckFor = min(d.stuckFor, since); since < stallLimit && d.isPatient() {
 				d.patientUntil = time.Now().Add(patientFor) // The patience must outlast the request.
@@ -127,7 +125,7 @@ func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, repo
 			d.confirmed[s.ID], d.stuckFor = index, 0
 		}
 		if index >= now.last {
-			d.successors = append(d.successors, peerOf(s.ID, s.Address).ID)
+			d.successors = append(d.successors, replica.NodeID(s.ID))
 		}
 	}
 	if now != d.latest || now.committed == now.last && l.isServing() {
@@ -148,9 +146,9 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 	var slow []string
 	for _, s := range members {
 		// Each voter reports its own speed, so that a bad link of the leader does not make it look slow.
-		id := peerOf(s.ID, s.Address).ID
+		id := replica.NodeID(s.ID)
 		c := n.peers.contact(id)
-		if c.isReachable() && c.workTime() >= min(batch.work/2, slowCommit) {
+		if c.IsReachable() && c.WorkTime() >= min(batch.work/2, replica.SlowCommit) {
 			slow = append(slow, id)
 		}
 	}

@@ -41,7 +41,7 @@ func (m *stateMachine) ApplyBatch(logs []*raft.Log) []any {
 
 // StoreConfiguration implements raft.ConfigurationStore.
 func (m *stateMachine) StoreConfiguration(index uint64, c raft.Configuration) {
-	m.node.committed.set(c.Servers, index)
+	m.node.replica.SetCommitted(c.Servers, index)
 }
 
 // Restore implements raft.FSM. Raft always restores the newest snapshot in the store, so Restore
@@ -51,32 +51,10 @@ func (m *stateMachine) Restore(in io.ReadCloser) error {
 		return err
 	}
 	m.node.progress.advance(m.node.Applied().Index)
-	if kept, err := m.node.stores.Snapshots.List(); err == nil && len(kept) > 0 {
-		m.node.committed.set(kept[0].Configuration.Servers, kept[0].ConfigurationIndex)
+	if kept, err := m.node.replica.Stores.Snapshots.List(); err == nil && len(kept) > 0 {
+		m.node.replica.SetCommitted(kept[0].Configuration.Servers, kept[0].ConfigurationIndex)
 	}
 	return nil
-}
-
-// committedConfig is the latest configuration (set of members) that this node knows to be
-// committed, with its log index. The Raft library does not expose this information.
-type committedConfig struct {
-	mu      sync.Mutex // guards the fields below
-	servers []raft.Server
-	index   uint64
-}
-
-func (c *committedConfig) set(servers []raft.Server, index uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if index > c.index {
-		c.servers, c.index = servers, index
-	}
-}
-
-func (c *committedConfig) get() ([]raft.Server, uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.servers, c.index
 }
 
 // progress tracks the index of the last entry that the state machine has applied. Two similar

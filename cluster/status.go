@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/internal/replica"
 	"leasehold/fsm"
 	"leasehold/lease"
 )
@@ -65,7 +66,7 @@ func (n *Node) Status() Status {
 	s := Status{
 		ID: n.cfg.ID, Address: n.cfg.Address, Role: Starting,
 		Leader: n.knownLeader(), LastContact: n.lastContact(), Peers: n.peers.status(),
-		Version: n.cfg.Version, Uptime: time.Since(n.opened), Waiting: n.waitingFor(),
+		Version: n.cfg.Version, Uptime: time.Since(n.opened), Waiting: n.replica.WaitingFor(),
 		HeartbeatTimeout: n.cfg.HeartbeatTimeout, Level: n.level(),
 	}
 	n.machine.View(func(t *lease.Table) {
@@ -73,11 +74,11 @@ func (n *Node) Status() Status {
 		s.Leases, s.Waiters, s.Registers = t.Len(), t.Waiters(), t.Registers()
 		s.ClusterID, s.StateLevel = t.ClusterID(), t.Level()
 	})
-	s.LifeID = lifeID(n.identity.get().Founders, s.ClusterID)
-	if n.started() {
+	s.LifeID = lifeID(n.replica.Identity().Founders, s.ClusterID)
+	if n.replica.Started() {
 		s.Role = roleOf(n.raft.State())
 		s.Term, s.LastIndex, s.CommitIndex = n.raft.CurrentTerm(), n.raft.LastIndex(), n.raft.CommitIndex()
-		s.SnapshotIndex = n.snapshotIndex()
+		s.SnapshotIndex = n.replica.SnapshotIndex()
 	}
 	return s
 }
@@ -101,22 +102,14 @@ func roleOf(s raft.RaftState) Role {
 	}
 }
 
-func (n *Node) snapshotIndex() uint64 {
-	snapshots, err := n.stores.Snapshots.List()
-	if err != nil || len(snapshots) == 0 {
-		return 0
-	}
-	return snapshots[0].Index
-}
-
 // Ready returns nil if this node is a leader that serves requests, or a follower that can reach its
 // leader and has caught up with it. A nonvoter also waits for a promotion that is due.
 func (n *Node) Ready() error {
 	if err := cmp.Or(n.Err(), n.withdrawal.reason(), n.cfg.TLS.Err()); err != nil {
 		return err
 	}
-	if !n.started() {
-		return errors.New(n.waitingFor())
+	if !n.replica.Started() {
+		return errors.New(n.replica.WaitingFor())
 	}
 	l, leader := n.leading.Load(), n.knownLeader()
 	switch {
@@ -126,7 +119,7 @@ func (n *Node) Ready() error {
 		return errors.New("this node has been elected and is taking over")
 	case leader.ID == "":
 		return n.noQuorumError()
-	case !n.peers.contact(leader.ID).isReachable():
+	case !n.peers.contact(leader.ID).IsReachable():
 		return fmt.Errorf("the leader, %s, does not respond at %s", leader.ID, leader.Address)
 	}
 	// A follower cannot tell by itself how far behind it is. So it uses the last index that the
@@ -136,7 +129,7 @@ func (n *Node) Ready() error {
 	if leaderIndex == 0 {
 		return fmt.Errorf("this node has not yet learned the last log index of the leader, %s", leader.ID)
 	}
-	if applied := n.Applied().Index; n.raft.AppliedIndex() < leaderIndex || !isApplied(leaderIndex, applied, n.stores.Log) {
+	if applied := n.Applied().Index; n.raft.AppliedIndex() < leaderIndex || !isApplied(leaderIndex, applied, n.replica.Stores.Log) {
 		return fmt.Errorf("this node is catching up: it has applied index %d, and the leader was at index %d", applied, leaderIndex)
 	}
 	if n.members.awaitsVote() { // An operator who waits for readiness must not stop the next node yet.
@@ -171,7 +164,7 @@ func (n *Node) Events(after uint64, limit int) fsm.EventPage { return n.machine.
 // Leader returns the leader and the term that this node knows. If it knows no leader, the Peer is
 // zero.
 func (n *Node) Leader() (leader Peer, term uint64) {
-	if !n.started() {
+	if !n.replica.Started() {
 		return Peer{}, 0
 	}
 	return n.knownLeader(), n.raft.CurrentTerm()
@@ -209,16 +202,16 @@ type Members struct {
 // Members returns the latest configuration in this node's log, sorted by node ID.
 func (n *Node) Members() Members {
 	m := Members{ClusterID: n.clusterID(), Leader: n.knownLeader()}
-	m.LifeID = lifeID(n.identity.get().Founders, m.ClusterID)
-	leads := n.started() && n.raft.State() == raft.Leader
-	servers := n.servers()
+	m.LifeID = lifeID(n.replica.Identity().Founders, m.ClusterID)
+	leads := n.replica.Started() && n.raft.State() == raft.Leader
+	servers := n.replica.Servers()
 	for i, member := range membersOf(servers) {
 		s := MemberStatus{Member: member, Behind: -1}
 		s.Reachable, s.LastHeard = n.peers.lastHeard(member.ID)
 		if member.ID == n.cfg.ID {
 			s.Level = n.level()
 		} else if s.LastHeard >= 0 {
-			s.Level = levelOf(n.peers.contact(member.ID).hello)
+			s.Level = levelOf(n.peers.contact(member.ID).Hello)
 		}
 		voter := member.Suffrage == "voter"
 		if voter {
@@ -253,15 +246,15 @@ func membersOf(servers []raft.Server) []Member {
 
 // whyNotVoter explains, from the leader's point of view, why a nonvoter has not been promoted.
 func (m *membership) whyNotVoter(s raft.Server) string {
-	n, id := m.node, peerOf(s.ID, s.Address).ID
+	n, id := m.node, replica.NodeID(s.ID)
 	behind := n.peers.behind(id)
-	next, _ := m.planAutomaticChange(n.servers())
+	next, _ := m.planAutomaticChange(n.replica.Servers())
 	switch {
 	case !n.peers.responds(id):
 		return "does not respond"
 	case behind > 0:
 		return fmt.Sprintf("is catching up, %d entries behind", behind)
-	case !m.isReady(s, len(votersOf(n.servers()))), next != nil && slices.Contains(next.needs, s):
+	case !m.isReady(s, len(replica.VotersOf(n.replica.Servers()))), next != nil && slices.Contains(next.needs, s):
 		return "has caught up, and becomes a voter in a moment if one is needed"
 	}
 	return "spare: replaces the next voter that is removed"
@@ -312,15 +305,15 @@ func (n *Node) Gauges() Gauges {
 		g.Held, g.Cooling, g.Waiters, g.Registers = t.Held(), t.Cooling(), t.Waiters(), t.Registers()
 		g.Applied, g.StateBytes = t.Applied().Index, t.Usage().Bytes
 	})
-	g.Clients, g.Nodes = n.transport.Connections()
-	g.RefusedHandshakes = n.transport.RefusedHandshakes()
-	if !n.started() {
+	g.Clients, g.Nodes = n.replica.Transport.Connections()
+	g.RefusedHandshakes = n.replica.Transport.RefusedHandshakes()
+	if !n.replica.Started() {
 		return g
 	}
 	g.DivergedPeers = int(n.watchdog.divergence.differing.Load())
 	g.Term = n.raft.CurrentTerm()
 	// Raft's own entries never reach the state machine.
-	if applied := n.raft.AppliedIndex(); isApplied(applied, g.Applied, n.stores.Log) {
+	if applied := n.raft.AppliedIndex(); isApplied(applied, g.Applied, n.replica.Stores.Log) {
 		g.Applied = max(g.Applied, applied)
 	}
 	if leaderIndex := n.peers.earlierIndex(n.knownLeader().ID); leaderIndex > g.Applied {

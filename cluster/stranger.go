@@ -41,7 +41,7 @@ func splitIP(address string) (ip netip.Addr, port string) {
 // response counts as silence.
 func (m *membership) checkResponder(address string, h transport.Hello) error {
 	cfg := &m.node.cfg
-	if isAddressOf(address, h.Address) || h.Listed[h.ID] == address || shareFounder(m.node.identity.get().Founders, h.Founders) {
+	if isAddressOf(address, h.Address) || h.Listed[h.ID] == address || shareFounder(m.node.replica.Identity().Founders, h.Founders) {
 		return nil
 	}
 	if life := m.listedLife.Load(); life != nil && shareFounder(*life, h.Founders) {

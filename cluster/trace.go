@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/internal/raftfix"
+	"leasehold/cluster/internal/replica"
 	"leasehold/cluster/internal/trace"
 )
 
@@ -42,7 +43,7 @@ func newTrace(cfg Config) *Trace {
 	if !cfg.Trace {
 		return nil
 	}
-	nodeID := func(id raft.ServerID) string { return peerOf(id, "").ID }
+	nodeID := func(id raft.ServerID) string { return replica.NodeID(id) }
 	return &Trace{trace.New(trace.Config{Self: cfg.ID, NodeID: nodeID, Kind: entryKind})}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/internal/raftfix"
+	"leasehold/cluster/internal/replica"
 	"leasehold/fsm"
 	"leasehold/lease"
 )
@@ -57,7 +58,7 @@ type recording struct {
 func recordings(trace *Trace) []recording {
 	network := trace.tap().Wrap(nothingBelow{})
 	log, stable, _ := trace.wrapStores(nothingBelow{}, nothingBelow{}, nil)
-	joined := joinedID("n4", "8fdbcd97e1968b4e")
+	joined := replica.JoinedID("n4", "8fdbcd97e1968b4e")
 	request := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte(joined), Addr: []byte("n4:1")}, Term: 2}
 	response := new(raft.AppendEntriesResponse)
 	entries := make([]*raft.Log, 64)

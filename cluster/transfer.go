@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/internal/raftfix"
+	"leasehold/cluster/internal/replica"
 )
 
 // A leadership transfer (Raft thesis, section 3.10) starts when an operator requests it, when the
@@ -106,7 +107,7 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 	}
 	catchUp, cancel := context.WithTimeout(ctx, transferStepTimeout)
 	defer cancel()
-	switch err := n.shim.Transfer(catchUp, next, n.failed); {
+	switch err := n.shim.Transfer(catchUp, next, n.replica.Failed()); {
 	case err == nil:
 		return nil
 	case !errors.Is(err, raftfix.ErrNotCaughtUp):
@@ -114,7 +115,7 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 	case l.ctx.Err() != nil:
 		return n.notServingError()
 	}
-	return &Unsafe{peerOf(next.ID, next.Address).ID + " did not confirm the last entries in time; retry when the cluster is less busy"}
+	return &Unsafe{replica.NodeID(next.ID) + " did not confirm the last entries in time; retry when the cluster is less busy"}
 }
 
 // successors finds the voters that can take over from a leadership.
@@ -146,17 +147,17 @@ func (s successors) choose(ctx context.Context, id string) (raft.Server, error) 
 
 // isIndependent reports whether a voter reaches a majority without this leader.
 func (s successors) isIndependent(voter raft.Server) bool {
-	return s.isMajorityWithout(s.node.peers.contact(peerOf(voter.ID, voter.Address).ID).hello.Unreachable)
+	return s.isMajorityWithout(s.node.peers.contact(replica.NodeID(voter.ID)).Hello.Unreachable)
 }
 
 // isMajorityWithout reports whether the voters form a majority without this leader and the given nodes.
 func (s successors) isMajorityWithout(ids []string) bool {
-	servers := s.node.servers()
-	rest := slices.DeleteFunc(votersOf(servers), func(v raft.Server) bool {
-		id := peerOf(v.ID, v.Address).ID
+	servers := s.node.replica.Servers()
+	rest := slices.DeleteFunc(replica.VotersOf(servers), func(v raft.Server) bool {
+		id := replica.NodeID(v.ID)
 		return id == s.node.cfg.ID || slices.Contains(ids, id)
 	})
-	return len(rest) >= majorityOf(servers)
+	return len(rest) >= replica.MajorityOf(servers)
 }
 
 // acceptsDependent reports whether the successor may be a voter that needs this node for a majority.
@@ -172,19 +173,19 @@ func (s successors) acceptsDependent(candidates []raft.Server) bool {
 
 // candidates returns the voter with the given ID, or all other voters if id is empty.
 func (s successors) candidates(id string) ([]raft.Server, error) {
-	servers, self := s.node.servers(), s.node.cfg.ID
+	servers, self := s.node.replica.Servers(), s.node.cfg.ID
 	if id == "" {
 		voters := slices.DeleteFunc(slices.Clone(servers), func(c raft.Server) bool {
-			return c.Suffrage != raft.Voter || peerOf(c.ID, c.Address).ID == self
+			return c.Suffrage != raft.Voter || replica.NodeID(c.ID) == self
 		})
 		if len(voters) == 0 {
 			return nil, &Unsafe{self + " is the only voter; no other node can lead now"}
 		}
 		return voters, nil
 	}
-	i := slices.IndexFunc(servers, func(c raft.Server) bool { return peerOf(c.ID, c.Address).ID == id })
+	i := slices.IndexFunc(servers, func(c raft.Server) bool { return replica.NodeID(c.ID) == id })
 	if i < 0 {
-		return nil, &NoMember{id, names(servers)}
+		return nil, &NoMember{id, replica.NodeIDs(servers)}
 	}
 	if why := s.obstacle(servers[i]); why != "" {
 		return nil, s.refuse(id, why)
@@ -195,14 +196,14 @@ func (s successors) candidates(id string) ([]raft.Server, error) {
 // obstacle returns why, according to the probes, a member cannot become the leader, or "" if it
 // can. The text completes a sentence that starts with the member's ID.
 func (s successors) obstacle(member raft.Server) string {
-	contact := s.node.peers.contact(peerOf(member.ID, member.Address).ID)
+	contact := s.node.peers.contact(replica.NodeID(member.ID))
 	switch {
 	case member.Suffrage != raft.Voter:
 		return "is not a voter"
-	case !contact.isReachable():
+	case !contact.IsReachable():
 		return "does not respond"
-	case contact.behind > maxLag:
-		return fmt.Sprintf("is %d entries behind", contact.behind)
+	case contact.Behind > maxLag:
+		return fmt.Sprintf("is %d entries behind", contact.Behind)
 	}
 	return ""
 }
@@ -211,8 +212,8 @@ func (s successors) obstacle(member raft.Server) string {
 // that could.
 func (s successors) refuse(id, why string) error {
 	var able []string
-	for _, c := range s.node.servers() {
-		if other := peerOf(c.ID, c.Address).ID; other != id && other != s.node.cfg.ID && s.obstacle(c) == "" {
+	for _, c := range s.node.replica.Servers() {
+		if other := replica.NodeID(c.ID); other != id && other != s.node.cfg.ID && s.obstacle(c) == "" {
 			able = append(able, other)
 		}
 	}

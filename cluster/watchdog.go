@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leasehold/cluster/internal/replica"
 )
 
 // watchdog detects that this node must not be the leader, although Raft considers it healthy. It
@@ -21,7 +23,7 @@ import (
 // Unless it has diverged, a node never withdraws in manual mode, and withdraws only while it can be
 // replaced: enough of the other voters to form a quorum must all be able to connect to each other.
 // For a stalled leader, it is also enough that a voter with the leader's whole log reaches a quorum.
-// For a slow leader, a voter does not count if it reports that it needs slowCommit to store and apply
+// For a slow leader, a voter does not count if it reports that it needs replica.SlowCommit to store and apply
 // entries, or half as long as the leader.
 //
 // A withdrawal always lasts until Raft has stepped down. The watchdog measures time by counting its
@@ -42,7 +44,7 @@ func newWatchdog(n *Node) *watchdog {
 
 // run checks the node after every probe interval, until ctx ends or the node has diverged.
 func (w *watchdog) run(ctx context.Context) {
-	tick := time.NewTicker(probeInterval)
+	tick := time.NewTicker(replica.ProbeInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -50,7 +52,7 @@ func (w *watchdog) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		members := w.node.servers()
+		members := w.node.replica.Servers()
 		if err := w.divergence.check(members); err != nil {
 			w.divergence.stop(err)
 			return
@@ -71,7 +73,7 @@ func (w *watchdog) checkReachable(reports reachReports) error {
 		w.unreachableFor = 0
 		return nil
 	}
-	if w.unreachableFor += probeInterval; w.unreachableFor < unreachableLimit {
+	if w.unreachableFor += replica.ProbeInterval; w.unreachableFor < unreachableLimit {
 		return nil
 	}
 	return fmt.Errorf("no majority of the voters can reach %s at %s; check the address and the firewall", cfg.ID, cfg.Address)

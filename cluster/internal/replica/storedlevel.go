@@ -1,4 +1,4 @@
-package cluster
+package replica
 
 import (
 	"errors"
@@ -7,11 +7,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/disk"
 	"leasehold/fsm"
 	"leasehold/lease"
 )
 
-// A data directory records the level of its data (level.go) before it stores that data, so a version
+// A data directory records the level of its data (cluster/level.go) before it stores that data, so a version
 // that cannot read the data refuses the directory. Such a version might otherwise skip the newest
 // snapshot, start from an older one, and grant a lease that is held.
 
@@ -19,43 +20,43 @@ import (
 const snapshotHead = 64
 
 // recordLevel raises the level of the data directory. If that fails, the node stops.
-func (n *Node) recordLevel(level int) error {
-	if level <= max(n.identity.get().Level, 1) {
+func (r *Replica) recordLevel(level int) error {
+	if level <= max(r.Identity().Level, 1) {
 		return nil
 	}
-	err := n.identity.update(func(id *Identity) { id.Level = max(id.Level, level) })
+	err := r.UpdateIdentity(func(id *disk.Identity) { id.Level = max(id.Level, level) })
 	if err != nil {
-		n.fail(fmt.Errorf("record the level of the data: %w", err))
+		r.Fail(fmt.Errorf("record the level of the data: %w", err))
 	}
 	return err
 }
 
-// checkStoredLevel refuses a data directory that a later version has marked. It records the level of
+// CheckStoredLevel refuses a data directory that a later version has marked. It records the level of
 // the stored data, because an earlier version may have stored slots without recording their level.
-func (n *Node) checkStoredLevel() error {
-	switch recorded := n.identity.get().Level; {
+func (r *Replica) CheckStoredLevel() error {
+	switch recorded := r.Identity().Level; {
 	case recorded > lease.MaxLevel:
 		return fmt.Errorf("the data needs level %d, but this version of leasehold supports only level %d; start the node with a later version", recorded, lease.MaxLevel)
 	case recorded == lease.MaxLevel:
 		return nil
 	}
-	level, err := n.storedLevel()
+	level, err := r.storedLevel()
 	if err != nil {
 		return fmt.Errorf("read the stored data: %w", err)
 	}
-	return n.recordLevel(level)
+	return r.recordLevel(level)
 }
 
 // storedLevel returns the highest level of the newest snapshot and the entries after it.
-func (n *Node) storedLevel() (int, error) {
-	kept, err := n.stores.Snapshots.List()
-	last, lastErr := n.stores.Log.LastIndex()
+func (r *Replica) storedLevel() (int, error) {
+	kept, err := r.Stores.Snapshots.List()
+	last, lastErr := r.Stores.Log.LastIndex()
 	if err := errors.Join(err, lastErr); err != nil {
 		return 0, err
 	}
 	level, covered := 1, uint64(0)
 	if len(kept) > 0 {
-		meta, state, err := n.stores.Snapshots.Open(kept[0].ID)
+		meta, state, err := r.Stores.Snapshots.Open(kept[0].ID)
 		if err != nil {
 			return 0, err
 		}
@@ -67,7 +68,7 @@ func (n *Node) storedLevel() (int, error) {
 	}
 	for i := last; i > covered && level < lease.MaxLevel; i-- {
 		var e raft.Log
-		if err := n.stores.Log.GetLog(i, &e); err != nil {
+		if err := r.Stores.Log.GetLog(i, &e); err != nil {
 			return 0, err
 		}
 		level = max(level, levelOfEntry(&e))
@@ -82,10 +83,15 @@ func levelOfEntry(e *raft.Log) int {
 	return fsm.LevelOf(e.Data)
 }
 
+// RecordLevels returns stores that record the level of their data before they store it.
+func (r *Replica) RecordLevels(log raft.LogStore, snapshots raft.SnapshotStore) (raft.LogStore, raft.SnapshotStore) {
+	return leveledLog{log, r}, leveledSnapshots{snapshots, r}
+}
+
 // leveledLog records the level of entries before it stores them.
 type leveledLog struct {
 	raft.LogStore
-	node *Node
+	replica *Replica
 }
 
 func (s leveledLog) StoreLog(e *raft.Log) error { return s.StoreLogs([]*raft.Log{e}) }
@@ -95,7 +101,7 @@ func (s leveledLog) StoreLogs(entries []*raft.Log) error {
 	for _, e := range entries {
 		level = max(level, levelOfEntry(e))
 	}
-	if err := s.node.recordLevel(level); err != nil {
+	if err := s.replica.recordLevel(level); err != nil {
 		return err
 	}
 	return s.LogStore.StoreLogs(entries)
@@ -104,7 +110,7 @@ func (s leveledLog) StoreLogs(entries []*raft.Log) error {
 // leveledSnapshots records the level of a snapshot before it stores the snapshot.
 type leveledSnapshots struct {
 	raft.SnapshotStore
-	node *Node
+	replica *Replica
 }
 
 func (s leveledSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
@@ -112,7 +118,7 @@ func (s leveledSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c r
 	if err != nil {
 		return nil, err
 	}
-	return &leveledSink{SnapshotSink: sink, head: headRecorder{node: s.node}}, nil
+	return &leveledSink{SnapshotSink: sink, head: headRecorder{replica: s.replica}}, nil
 }
 
 type leveledSink struct {
@@ -132,13 +138,13 @@ func (s *leveledSink) ReadFrom(in io.Reader) (int64, error) {
 
 // headRecorder records the level that the first snapshotHead bytes of a snapshot show.
 type headRecorder struct {
-	node  *Node
-	bytes []byte
+	replica *Replica
+	bytes   []byte
 }
 
 func (h *headRecorder) Write(p []byte) (int, error) {
 	h.bytes = append(h.bytes, p[:min(len(p), snapshotHead-len(h.bytes))]...)
-	if err := h.node.recordLevel(fsm.LevelOf(h.bytes)); err != nil {
+	if err := h.replica.recordLevel(fsm.LevelOf(h.bytes)); err != nil {
 		return 0, err
 	}
 	return len(p), nil

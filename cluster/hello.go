@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"leasehold/lease"
+	"leasehold/transport"
+)
+
+// hello returns this node's description of itself, which it sends on every new connection and in
+// every response to a probe.
+func (n *Node) hello() transport.Hello {
+	id := n.replica.Identity()
+	h := transport.Hello{
+		ID: id.ID, Address: n.cfg.Address, Incarnation: id.Incarnation, ClusterID: id.ClusterID,
+		Founders: id.Founders, Formed: id.Formed, Listed: id.FoundersAt,
+		MemberSince: memberSince(id), AddressSince: id.AddressSince, Progress: true, InstallProgress: true, Level: n.level(),
+	}
+	if h.Listed == nil {
+		h.Listed, h.Undecided = addressesByID(n.cfg.Founders), !n.members.mayForm.Load()
+	}
+	if next := n.members.nextIncarnation.Load(); next != nil && *next != id.Incarnation {
+		// A node that is moving presents itself as a node that is not a member yet.
+		h.Incarnation, h.Replaces, h.MemberSince = *next, id.Incarnation, 0
+	}
+	if n.cfg.Keys != nil {
+		h.Keys = n.cfg.Keys().ID
+	}
+	isStopping := id.Conflict != "" || n.Err() != nil // Such a node must not stop others.
+	if n.replica.Started() && !isStopping {
+		h.Marks, h.Unreachable = n.watchdog.divergence.marks(), n.watchdog.reachability.unreachable()
+		h.Crash, h.WorkMillis = n.failover.report(), n.work.recent().Milliseconds()
+		h.Alone = len(n.replica.Servers()) == 1
+		if n.knownLeader().ID == "" {
+			reachable, voters := n.peers.reachable()
+			h.NoQuorum = len(reachable) <= voters/2
+		}
+		// Read the term last. The node that sent the probe relies on the term being at least as
+		// recent as the other fields.
+		h.Running, h.LastIndex, h.Term = true, n.raft.LastIndex(), n.raft.CurrentTerm()
+	}
+	return h
+}
+
+func (n *Node) clusterID() (id string) {
+	n.machine.View(func(t *lease.Table) { id = t.ClusterID() })
+	return id
+}
