@@ -202,7 +202,7 @@ func (m *membership) commit(ctx context.Context, c *memberChange, index uint64) 
 		case s.Suffrage == raft.Voter:
 			// The library sends this entry before it counts the new voter, and ignores a confirmation
 			// that arrives in between. If the majority needs that confirmation, the entry is committed
-			// only with the next write, or by the next leader once this one has stalled (stall.go).
+			// only with the next write, or by the next leader once this one has stalled (health/stall.go).
 			return n.raft.AddVoter(s.ID, s.Address, index, enqueueTimeout)
 		}
 		return n.raft.AddNonvoter(s.ID, s.Address, index, enqueueTimeout)

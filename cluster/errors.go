@@ -129,7 +129,7 @@ func (n *Node) notServingError() error {
 	if leader := n.knownLeader(); leader.ID != "" && leader.ID != n.cfg.ID {
 		return &NotLeader{leader}
 	}
-	if cause := n.withdrawal.reason(); cause != nil {
+	if cause := n.health.Withdrawn(); cause != nil {
 		return &Unavailable{NoLeader, cause.Error()}
 	}
 	if err := n.noQuorumError(); err.Reason == NoQuorum {
@@ -190,3 +190,14 @@ func (n *Node) nextLeader(ctx context.Context) error {
 }
 
 const nextLeaderTimeout = 500 * time.Millisecond
+
+// DivergedError reports that a node's state differed from the state of a majority. The node refuses
+// to start again with the same data directory.
+type DivergedError struct {
+	ID    string
+	Index uint64 // index at which the states differed
+}
+
+func (e *DivergedError) Error() string {
+	return fmt.Sprintf("the state of %s differs from the state of a majority of the voters at index %d; keep its data directory for analysis, and replace the node using an empty directory", e.ID, e.Index)
+}

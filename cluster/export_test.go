@@ -128,7 +128,7 @@ func (n *Node) ApplyInTerm(term uint64, c lease.Command) error {
 
 // Withdraw makes this node give up leadership and stay out of elections until the watchdog's next
 // check.
-func (n *Node) Withdraw() { n.withdrawal.begin(errors.New("withdrawn by a test")) }
+func (n *Node) Withdraw() { n.health.Withdraw(errors.New("withdrawn by a test")) }
 
 // ReportsCrash reports whether this node tells others that its leader has crashed.
 func (n *Node) ReportsCrash() bool { return n.hello().Crash != nil }

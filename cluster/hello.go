@@ -26,8 +26,8 @@ func (n *Node) hello() transport.Hello {
 	}
 	isStopping := id.Conflict != "" || n.Err() != nil // Such a node must not stop others.
 	if n.replica.Started() && !isStopping {
-		h.Marks, h.Unreachable = n.watchdog.divergence.marks(), n.watchdog.reachability.unreachable()
-		h.Crash, h.WorkMillis = n.failover.report(), n.work.recent().Milliseconds()
+		n.health.Report(&h)
+		h.WorkMillis = n.work.recent().Milliseconds()
 		h.Alone = len(n.replica.Servers()) == 1
 		if n.knownLeader().ID == "" {
 			reachable, voters := n.peers.reachable()

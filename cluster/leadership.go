@@ -160,14 +160,14 @@ func (l *leadership) proposeForKeeper(c lease.Command, onEnd func(applied bool))
 
 // requireLeader returns the current leadership if this node may serve requests. Otherwise the error
 // names the leader, or says why there is none. To save the client a retry, it waits briefly in two
-// cases: while this node suspects that the leader has crashed (fastfailover.go), and while this
+// cases: while this node suspects that the leader has crashed (health/fastfailover.go), and while this
 // node has been elected but has not applied its Lead entry.
 func (n *Node) requireLeader(ctx context.Context) (*leadership, error) {
-	if err := n.failover.delayRequest(ctx); err != nil {
+	if err := n.health.DelayRequest(ctx); err != nil {
 		return nil, err
 	}
 	l := n.leading.Load()
-	if l == nil || n.withdrawal.reason() != nil {
+	if l == nil || n.health.Withdrawn() != nil {
 		return nil, n.notServingError()
 	}
 	select {

@@ -18,7 +18,7 @@ import (
 
 // peers is this node's view of the other nodes. It probes each of them at a fixed interval, which
 // shows whether the node is reachable. It also probes immediately when a read must rule out a newer
-// leader (readindex.go), and when the leader may have failed (fastfailover.go).
+// leader (readindex.go), and when the leader may have failed (health/fastfailover.go).
 type peers struct {
 	node *Node
 

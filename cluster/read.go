@@ -126,7 +126,7 @@ func (n *Node) read(ctx context.Context, c Consistency, f func(*lease.Table, *le
 // readWith is like read, but lets the caller choose between confirm and confirmAll.
 func (n *Node) readWith(ctx context.Context, c Consistency, confirm func(*leadership, context.Context) error, f func(*lease.Table, *leadership)) (Read, error) {
 	read := Read{Consistency: c}
-	if _, diverged := n.withdrawal.reason().(*DivergedError); diverged {
+	if _, diverged := n.health.Withdrawn().(*DivergedError); diverged {
 		return read, n.notServingError()
 	}
 	var l *leadership

@@ -105,7 +105,7 @@ func roleOf(s raft.RaftState) Role {
 // Ready returns nil if this node is a leader that serves requests, or a follower that can reach its
 // leader and has caught up with it. A nonvoter also waits for a promotion that is due.
 func (n *Node) Ready() error {
-	if err := cmp.Or(n.Err(), n.withdrawal.reason(), n.cfg.TLS.Err()); err != nil {
+	if err := cmp.Or(n.Err(), n.health.Withdrawn(), n.cfg.TLS.Err()); err != nil {
 		return err
 	}
 	if !n.replica.Started() {
@@ -310,7 +310,7 @@ func (n *Node) Gauges() Gauges {
 	if !n.replica.Started() {
 		return g
 	}
-	g.DivergedPeers = int(n.watchdog.divergence.differing.Load())
+	g.DivergedPeers = n.health.DivergedPeers()
 	g.Term = n.raft.CurrentTerm()
 	// Raft's own entries never reach the state machine.
 	if applied := n.raft.AppliedIndex(); isApplied(applied, g.Applied, n.replica.Stores.Log) {

@@ -168,7 +168,7 @@ func (s successors) acceptsDependent(candidates []raft.Server) bool {
 	if slices.ContainsFunc(candidates, func(c raft.Server) bool { return s.obstacle(c) == "" && s.isIndependent(c) }) {
 		return false
 	}
-	return !s.node.proposer.inFlight.isStopped() || !s.isMajorityWithout(s.node.watchdog.reachability.unreachable())
+	return !s.node.proposer.inFlight.isStopped() || !s.isMajorityWithout(s.node.health.Unreachable())
 }
 
 // candidates returns the voter with the given ID, or all other voters if id is empty.

@@ -8,7 +8,7 @@ import (
 )
 
 // workTimers measure the two steps of a commit that depend on this node alone. Nodes compare
-// these times to decide whether a slow leader should give way (stall.go).
+// these times to decide whether a slow leader should give way (health/stall.go).
 type workTimers struct{ store, apply stopwatch }
 
 // total returns the time that this node has spent in both steps since it started.

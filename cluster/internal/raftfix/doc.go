@@ -36,7 +36,7 @@
 //     although the library's timeout for a snapshot can be minutes.
 //   - transport/dial.go names the intended member when it connects, and any other node refuses the
 //     connection.
-//   - cluster/watchdog.go withdraws a leader whose disk hangs. The library would continue its
+//   - cluster/internal/health/watchdog.go withdraws a leader whose disk hangs. The library would continue its
 //     heartbeats, so the followers would never replace a leader that cannot commit.
 //   - cluster/bootstrap.go completes an interrupted bootstrap. The library writes term 1 and entry 1
 //     separately, and refuses to start over after a crash between the two writes.

@@ -1,7 +1,7 @@
-package cluster
+package health
 
 import (
-	"fmt"
+	"context"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/disk"
 	"leasehold/cluster/internal/replica"
 	"leasehold/fsm"
 	"leasehold/transport"
@@ -38,17 +39,6 @@ const (
 	divergedLinger = 3 * replica.ProbeInterval
 )
 
-// DivergedError reports that a node's state differed from the state of a majority. The node refuses
-// to start again with the same data directory.
-type DivergedError struct {
-	ID    string
-	Index uint64 // index at which the states differed
-}
-
-func (e *DivergedError) Error() string {
-	return fmt.Sprintf("the state of %s differs from the state of a majority of the voters at index %d; keep its data directory for analysis, and replace the node using an empty directory", e.ID, e.Index)
-}
-
 // comparison tracks whether this node's state matches the state of one peer.
 type comparison struct {
 	waiting []transport.Mark // marks that were received but not compared yet
@@ -73,7 +63,7 @@ func (c *comparison) update(marks []transport.Mark, machine *fsm.Machine, applie
 
 // divergence compares this node's state with the states of its peers.
 type divergence struct {
-	node        *Node
+	node        *node
 	comparisons map[raft.ServerID]*comparison // used by the watchdog's goroutine only
 	differing   atomic.Int64                  // members whose latest comparison found a difference
 }
@@ -81,7 +71,7 @@ type divergence struct {
 // marks returns the marks for this node's hello.
 func (d *divergence) marks() []transport.Mark {
 	marks := make([]transport.Mark, 0, 2)
-	for _, mark := range d.node.machine.Marks() {
+	for _, mark := range d.node.cfg.Machine.Marks() {
 		if mark.Index != 0 {
 			marks = append(marks, transport.Mark(mark))
 		}
@@ -89,17 +79,17 @@ func (d *divergence) marks() []transport.Mark {
 	return marks
 }
 
-// check compares the latest marks of all peers. It returns an error if this node has to stop.
-func (d *divergence) check(members []raft.Server) *DivergedError {
+// check compares the latest marks of all peers. It reports whether this node has to stop, and at
+// which index its state differs.
+func (d *divergence) check(members []raft.Server) (index uint64, diverged bool) {
 	n := d.node
-	applied := n.Applied().Index
+	applied := n.cfg.Applied().Index
 	current := make(map[raft.ServerID]*comparison, len(members))
 	var differing int64
 	var against []string
-	var index uint64
 	for _, s := range members {
 		id := replica.NodeID(s.ID)
-		if id == n.cfg.ID {
+		if id == n.ID {
 			continue
 		}
 		c := d.comparisons[s.ID]
@@ -107,14 +97,14 @@ func (d *divergence) check(members []raft.Server) *DivergedError {
 			c = new(comparison)
 		}
 		current[s.ID] = c
-		contact, differed := n.peers.contact(id), c.differs
-		c.update(contact.Hello.Marks, n.machine, applied)
+		contact, differed := n.cfg.Contact(id), c.differs
+		c.update(contact.Hello.Marks, n.cfg.Machine, applied)
 		if !c.differs {
 			continue
 		}
 		differing++
 		if !differed {
-			n.log.Error("the state of a peer differs from the state of this node", "node", id, "index", c.index)
+			n.Log.Error("the state of a peer differs from the state of this node", "node", id, "index", c.index)
 		}
 		if s.Suffrage == raft.Voter && contact.IsReachable() {
 			against, index = append(against, id), max(index, c.index)
@@ -123,25 +113,26 @@ func (d *divergence) check(members []raft.Server) *DivergedError {
 	d.comparisons = current
 	d.differing.Store(differing)
 	if len(against) < replica.MajorityOf(members) {
-		return nil
+		return 0, false
 	}
-	n.log.Error("this node has diverged and stops", "differs_from", strings.Join(against, ","), "index", index)
-	return &DivergedError{n.cfg.ID, index}
+	n.Log.Error("this node has diverged and stops", "differs_from", strings.Join(against, ","), "index", index)
+	return index, true
 }
 
 // stop stops the node permanently. After a restart it could be elected, and serve its wrong state
 // until the next comparison, so the divergence is recorded in its data directory.
-func (d *divergence) stop(err *DivergedError) {
+func (d *divergence) stop(ctx context.Context, index uint64) {
 	n := d.node
+	err := n.cfg.DivergedError(n.ID, index)
 	n.withdrawal.begin(err)
 	linger := time.NewTimer(divergedLinger)
 	defer linger.Stop()
-	if failed := n.replica.UpdateIdentity(func(id *Identity) { id.DivergedAt = err.Index }); failed != nil {
-		n.log.Error("failed to record the divergence; do not restart this node with its data directory", "error", failed)
+	if failed := n.UpdateIdentity(func(id *disk.Identity) { id.DivergedAt = index }); failed != nil {
+		n.Log.Error("failed to record the divergence; do not restart this node with its data directory", "error", failed)
 	}
 	select {
 	case <-linger.C:
-	case <-n.closing.Done():
+	case <-ctx.Done():
 	}
-	n.replica.Fail(err)
+	n.Fail(err)
 }

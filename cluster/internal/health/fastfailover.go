@@ -1,4 +1,4 @@
-package cluster
+package health
 
 import (
 	"cmp"
@@ -76,7 +76,7 @@ const (
 
 // fastFailover runs one suspicion at a time.
 type fastFailover struct {
-	node    *Node
+	node    *node
 	current atomic.Pointer[suspicion] // nil while following
 }
 
@@ -87,10 +87,10 @@ type leaderContact struct {
 	lastContact time.Time
 }
 
-func (n *Node) leaderContact() leaderContact {
+func (n *node) leaderContact() leaderContact {
 	// Read the term before the leader, so that the leader is from this term or a later one.
-	lastContact, term := n.raft.LastContact(), n.raft.CurrentTerm()
-	return leaderContact{n.knownLeader().ID, term, lastContact}
+	lastContact, term := n.Raft.LastContact(), n.Raft.CurrentTerm()
+	return leaderContact{n.KnownLeader().ID, term, lastContact}
 }
 
 // silence measures how long the leader has been silent. It counts checks instead of reading the
@@ -114,7 +114,7 @@ func (s *silence) check(latest leaderContact) bool {
 // suspicion is the state of a follower that suspects that the leader of a term has failed.
 type suspicion struct {
 	leaderContact
-	node     *Node
+	node     *node
 	silent   bool // the evidence is silence, not a crash
 	began    time.Time
 	delaying context.Context                       // ends when client requests no longer wait
@@ -133,8 +133,8 @@ func (f *fastFailover) run(ctx context.Context) {
 	var quiet silence
 	for {
 		select {
-		case <-n.replica.Transport.Disconnects():
-			if !n.replica.Transport.ConnectedFrom(n.knownLeader().ID) { // The last contact is final only after this check.
+		case <-n.Transport.Disconnects():
+			if !n.Transport.ConnectedFrom(n.KnownLeader().ID) { // The last contact is final only after this check.
 				f.investigate(ctx, &suspicion{leaderContact: n.leaderContact()})
 			}
 		case <-tick.C:
@@ -149,12 +149,12 @@ func (f *fastFailover) run(ctx context.Context) {
 
 func (f *fastFailover) investigate(ctx context.Context, s *suspicion) {
 	n := f.node
-	if s.leader == "" || s.leader == n.cfg.ID || s.term != n.raft.CurrentTerm() {
+	if s.leader == "" || s.leader == n.ID || s.term != n.Raft.CurrentTerm() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
 	defer cancel()
-	delaying, stopDelaying := context.WithTimeout(ctx, nextLeaderTimeout)
+	delaying, stopDelaying := context.WithTimeout(ctx, n.cfg.MaxRequestDelay)
 	defer stopDelaying()
 	s.node, s.began, s.delaying = n, time.Now(), delaying
 	f.current.Store(s)
@@ -163,7 +163,7 @@ func (f *fastFailover) investigate(ctx context.Context, s *suspicion) {
 	for !s.isResolved() {
 		if s.wasWithdrawn = s.wasWithdrawn || n.withdrawal.reason() != nil; s.wasWithdrawn {
 			s.report.Store(nil)
-		} else if n.raft.CurrentTerm() == s.term {
+		} else if n.Raft.CurrentTerm() == s.term {
 			s.advance()
 		}
 		select {
@@ -182,10 +182,10 @@ func (f *fastFailover) report() *transport.CrashReport {
 	return nil
 }
 
-// delayRequest delays a client's request while this node suspects a crash, so that the client is
+// DelayRequest delays a client's request while this node suspects a crash, so that the client is
 // not redirected to a crashed leader. It returns an error only if ctx ends first.
-func (f *fastFailover) delayRequest(ctx context.Context) error {
-	s := f.current.Load()
+func (m Monitor) DelayRequest(ctx context.Context) error {
+	s := m.node.failover.current.Load()
 	if s == nil || s.silent {
 		return nil
 	}
@@ -200,35 +200,35 @@ func (f *fastFailover) delayRequest(ctx context.Context) error {
 // hasHeardLeader reports whether Raft has accepted a request from a leader, or has granted a vote,
 // since the contact that preceded the suspicion.
 func (s *suspicion) hasHeardLeader() bool {
-	return !s.node.raft.LastContact().Equal(s.lastContact)
+	return !s.node.Raft.LastContact().Equal(s.lastContact)
 }
 
 // isResolved reports whether there is a leader to which requests can go.
 func (s *suspicion) isResolved() bool {
 	n := s.node
-	switch leader := n.knownLeader().ID; {
+	switch leader := n.KnownLeader().ID; {
 	case leader == "":
 		return false
-	case leader == n.cfg.ID:
-		return n.leading.Load() != nil
+	case leader == n.ID:
+		return n.cfg.Leadership() != nil
 	case leader != s.leader:
 		return true
 	case s.silent:
 		return s.hasHeardLeader()
 	default:
-		return n.replica.Transport.ConnectedFrom(leader)
+		return n.Transport.ConnectedFrom(leader)
 	}
 }
 
 // advance evaluates the probe responses so far, and triggers new probes.
 func (s *suspicion) advance() {
 	n := s.node
-	defer n.peers.probeNow()
+	defer n.cfg.ProbeNow()
 	if s.report.Load() == nil {
 		if !s.silent && !s.hasRefused(s.leader) {
 			return
 		}
-		lastTerm, lastIndex := n.shim.LastEntry()
+		lastTerm, lastIndex := n.Shim.LastEntry()
 		s.report.Store(&transport.CrashReport{Term: s.term, LastTerm: lastTerm, LastIndex: lastIndex})
 	}
 	witnesses, voters, pending := s.collect()
@@ -248,14 +248,14 @@ func (s *suspicion) advance() {
 	if pending > 0 && time.Since(s.majoritySince) < grace {
 		return
 	}
-	if bestCandidate(witnesses) == n.cfg.ID && n.shim.Campaign(s.term) {
-		n.log.Warn(message, "leader", s.leader, "term", s.term)
+	if bestCandidate(witnesses) == n.ID && n.Shim.Campaign(s.term) {
+		n.Log.Warn(message, "leader", s.leader, "term", s.term)
 	}
 }
 
 // hasRefused reports whether a node's address has refused a connection during this suspicion.
 func (s *suspicion) hasRefused(id string) bool {
-	return !s.node.peers.contact(id).ConnRefusedAt.Before(s.began)
+	return !s.node.cfg.Contact(id).ConnRefusedAt.Before(s.began)
 }
 
 // witness is a voter that has reported the loss of the leader.
@@ -266,7 +266,7 @@ type witness struct {
 
 // collect returns the witnesses, the number of voters, and how many of those may still report.
 func (s *suspicion) collect() (witnesses []witness, voters, pending int) {
-	for _, server := range s.node.replica.Servers() {
+	for _, server := range s.node.Servers() {
 		if server.Suffrage != raft.Voter {
 			continue
 		}
@@ -283,10 +283,10 @@ func (s *suspicion) collect() (witnesses []witness, voters, pending int) {
 
 // reportOf returns the report that a node has made during this suspicion, or nil.
 func (s *suspicion) reportOf(id string) *transport.CrashReport {
-	if id == s.node.cfg.ID {
+	if id == s.node.ID {
 		return s.node.failover.report()
 	}
-	if c := s.node.peers.contact(id); !c.Heard.Before(s.began) {
+	if c := s.node.cfg.Contact(id); !c.Heard.Before(s.began) {
 		return c.Hello.Crash
 	}
 	return nil

@@ -1,4 +1,4 @@
-package cluster
+package health
 
 import (
 	"cmp"
@@ -32,7 +32,7 @@ const (
 	stallLimit = disk.WriteTimeout + 2*time.Second
 	// slowWork is the time to store and apply a batch from which a timeout is blamed on the leader. It is
 	// lower than replica.SlowCommit, because a request also waits for followers, and sometimes for three batches.
-	slowWork = responseTimeout / 4
+	slowWork = replica.ResponseTimeout / 4
 	// A leader is too slow after lateLimit late batches, each at most lateDistance batches after the
 	// previous one. A working disk also pauses now and then.
 	lateLimit, lateDistance = 3, 4
@@ -50,7 +50,7 @@ var (
 // stallDetector detects that this node is the leader but serves no writes. Only the watchdog's
 // goroutine uses it.
 type stallDetector struct {
-	node         *Node
+	node         *node
 	patientUntil time.Time // outlasts the leadership; see patientFor
 
 	latest    commitProgress
@@ -68,7 +68,7 @@ type stallDetector struct {
 // a problem until the other voters have had time to elect a new leader, or can no longer do so.
 func (d *stallDetector) check(members []raft.Server, reports reachReports) error {
 	n := d.node
-	switch l := n.leading.Load(); {
+	switch l := n.cfg.Leadership(); {
 	case d.cause != nil:
 		if d.withdrawalLeft -= replica.ProbeInterval; d.withdrawalLeft < 0 || !d.hasSuccessor(reports) {
 			*d = stallDetector{node: n, patientUntil: time.Now().Add(patientFor)}
@@ -77,7 +77,7 @@ func (d *stallDetector) check(members []raft.Server, reports reachReports) error
 		*d = stallDetector{node: n, patientUntil: d.patientUntil}
 	default:
 		d.cause = cmp.Or(d.checkProgress(l, members, reports), d.checkSpeed(members, reports))
-		d.withdrawalLeft = 2 * n.cfg.FailoverBound()
+		d.withdrawalLeft = 2 * n.cfg.FailoverBound
 	}
 	return d.cause
 }
@@ -87,7 +87,7 @@ func (d *stallDetector) isPatient() bool { return time.Now().Before(d.patientUnt
 // hasSuccessor reports whether another voter can be elected. A voter that has the whole log can count
 // on the vote of this node too.
 func (d *stallDetector) hasSuccessor(reports reachReports) bool {
-	return reports.canReplace(d.node.cfg.ID, true, nil) || slices.ContainsFunc(d.successors, func(next string) bool {
+	return reports.canReplace(d.node.ID, true, nil) || slices.ContainsFunc(d.successors, func(next string) bool {
 		return reports.isMajority(func(id string) bool { return reports.reaches(next, id) })
 	})
 }
@@ -95,13 +95,13 @@ func (d *stallDetector) hasSuccessor(reports reachReports) bool {
 // commitProgress changes whenever a leader appends, commits or applies an entry.
 type commitProgress struct{ term, last, committed, applied uint64 }
 
-func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, reports reachReports) error {
+func (d *stallDetector) checkProgress(l *Leadership, members []raft.Server, reports reachReports) error {
 	n := d.node
-	now := commitProgress{term: l.term, last: n.raft.LastIndex(), committed: n.raft.CommitIndex(), applied: n.Applied().Index}
+	now := commitProgress{term: l.Term, last: n.Raft.LastIndex(), committed: n.Raft.CommitIndex(), applied: n.cfg.Applied().Index}
 	d.stuckFor, d.successors = d.stuckFor+replica.ProbeInterval, nil
 	isBehind := func(s raft.Server) bool {
-		index, _ := n.shim.Confirmed(s.ID)
-		return index < now.committed || !l.isServing() || !n.peers.responds(replica.NodeID(s.ID))
+		index, _ := n.Shim.Confirmed(s.ID)
+		return index < now.committed || !l.IsServing() || !n.cfg.Responds(replica.NodeID(s.ID))
 	}
 	voters := replica.VotersOf(members)
 	current := slices.DeleteFunc(slices.Clone(voters), isBehind) // This node has no confirmations, so it is missing.
@@ -109,7 +109,7 @@ func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, repo
 	// election would restart their requests. Even a request that is still arriving then counts as progress.
 	if 1+len(current) < replica.MajorityOf(members) || d.isPatient() {
 		for _, s := range replica.Without(voters, current) {
-			since := time.Since(n.shim.LastProgress(s.ID))
+			since := time.Since(n.Shim.LastProgress(s.ID))
 			if d.stuckFor = min(d.stuckFor, since); since < stallLimit && d.isPatient() {
 				d.patientUntil = time.Now().Add(patientFor) // The patience must outlast the request.
 			}
@@ -120,7 +120,7 @@ func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, repo
 		d.confirmed = make(map[raft.ServerID]uint64)
 	}
 	for _, s := range current {
-		index, _ := n.shim.Confirmed(s.ID)
+		index, _ := n.Shim.Confirmed(s.ID)
 		if index > d.confirmed[s.ID] {
 			d.confirmed[s.ID], d.stuckFor = index, 0
 		}
@@ -128,7 +128,7 @@ func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, repo
 			d.successors = append(d.successors, replica.NodeID(s.ID))
 		}
 	}
-	if now != d.latest || now.committed == now.last && l.isServing() {
+	if now != d.latest || now.committed == now.last && l.IsServing() {
 		d.latest, d.stuckFor = now, 0
 	}
 	if d.stuckFor >= stallLimit && d.hasSuccessor(reports) {
@@ -139,7 +139,7 @@ func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, repo
 
 func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) error {
 	n := d.node
-	batch := n.proposer.late.latest.Load()
+	batch := n.cfg.LateBatches.latest.Load()
 	if batch == nil || batch.number == d.lastLate {
 		return nil
 	}
@@ -147,12 +147,12 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 	for _, s := range members {
 		// Each voter reports its own speed, so that a bad link of the leader does not make it look slow.
 		id := replica.NodeID(s.ID)
-		c := n.peers.contact(id)
+		c := n.cfg.Contact(id)
 		if c.IsReachable() && c.WorkTime() >= min(batch.work/2, replica.SlowCommit) {
 			slow = append(slow, id)
 		}
 	}
-	if !reports.canReplace(n.cfg.ID, true, slow) {
+	if !reports.canReplace(n.ID, true, slow) {
 		return nil
 	}
 	if batch.number-d.lastLate > lateDistance {
@@ -172,16 +172,16 @@ type lateBatch struct {
 	work   time.Duration // how long the leader took to store and apply the batch
 }
 
-// lateBatches passes the latest late batch from the proposer to the watchdog.
-type lateBatches struct {
+// LateBatches passes the latest late batch from the proposer to the watchdog.
+type LateBatches struct {
 	count  int // number of batches; the proposer commits one batch at a time
 	latest atomic.Pointer[lateBatch]
 }
 
-// note is called when a batch has ended. Its first proposal was queued at the given time.
-func (b *lateBatches) note(queued time.Time, work time.Duration) {
+// Note is called when a batch has ended. Its first proposal was queued at the given time.
+func (b *LateBatches) Note(queued time.Time, work time.Duration) {
 	b.count++
-	if work >= slowWork && time.Since(queued) >= responseTimeout {
+	if work >= slowWork && time.Since(queued) >= replica.ResponseTimeout {
 		b.latest.Store(&lateBatch{b.count, work})
 		return
 	}

@@ -1,4 +1,4 @@
-package cluster
+package health
 
 import (
 	"cmp"
@@ -29,7 +29,7 @@ import (
 // A withdrawal always lasts until Raft has stepped down. The watchdog measures time by counting its
 // own ticks, so a pause of the process counts as a single tick.
 type watchdog struct {
-	node         *Node
+	node         *node
 	divergence   divergence
 	reachability reachability
 
@@ -38,7 +38,7 @@ type watchdog struct {
 	unreachableFor time.Duration
 }
 
-func newWatchdog(n *Node) *watchdog {
+func newWatchdog(n *node) *watchdog {
 	return &watchdog{node: n, divergence: divergence{node: n}, reachability: reachability{node: n}, stall: stallDetector{node: n}}
 }
 
@@ -52,9 +52,9 @@ func (w *watchdog) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		members := w.node.replica.Servers()
-		if err := w.divergence.check(members); err != nil {
-			w.divergence.stop(err)
+		members := w.node.Servers()
+		if index, diverged := w.divergence.check(members); diverged {
+			w.divergence.stop(ctx, index)
 			return
 		}
 		reports := w.reachability.update(members)
@@ -65,18 +65,18 @@ func (w *watchdog) run(ctx context.Context) {
 }
 
 func (w *watchdog) checkReachable(reports reachReports) error {
-	cfg := &w.node.cfg
+	n := w.node
 	// A node that has withdrawn is still checked by the rule for a leader. Otherwise the withdrawal
 	// could end merely because the node has stepped down.
-	leads := w.node.raft.State() == raft.Leader || w.unreachableFor >= unreachableLimit
-	if !reports.shouldWithdraw(cfg.ID, leads) {
+	leads := n.Raft.State() == raft.Leader || w.unreachableFor >= unreachableLimit
+	if !reports.shouldWithdraw(n.ID, leads) {
 		w.unreachableFor = 0
 		return nil
 	}
 	if w.unreachableFor += replica.ProbeInterval; w.unreachableFor < unreachableLimit {
 		return nil
 	}
-	return fmt.Errorf("no majority of the voters can reach %s at %s; check the address and the firewall", cfg.ID, cfg.Address)
+	return fmt.Errorf("no majority of the voters can reach %s at %s; check the address and the firewall", n.ID, n.Address)
 }
 
 // enforce begins a withdrawal if there is a cause, and ends it if there is none any more.
@@ -85,10 +85,10 @@ func (w *watchdog) enforce(cause error) {
 	withdrawn := n.withdrawal.reason() != nil
 	switch {
 	case cause != nil && !withdrawn:
-		n.log.Error("this node withdraws from leadership", "reason", cause)
+		n.Log.Error("this node withdraws from leadership", "reason", cause)
 		n.withdrawal.begin(cause)
-	case cause == nil && withdrawn && n.Err() == nil && n.raft.State() != raft.Leader:
-		n.log.Info("this node may lead again")
+	case cause == nil && withdrawn && n.Err() == nil && n.Raft.State() != raft.Leader:
+		n.Log.Info("this node may lead again")
 		n.withdrawal.end()
 	}
 }
@@ -104,7 +104,7 @@ func (w *watchdog) enforce(cause error) {
 //
 // Only the watchdog's goroutine begins and ends a withdrawal.
 type withdrawal struct {
-	node  *Node
+	node  *node
 	cause atomic.Pointer[error] // nil unless the node has withdrawn
 }
 
@@ -120,8 +120,8 @@ func (w *withdrawal) reason() error {
 // begin withdraws the node. If it leads, it stops serving immediately.
 func (w *withdrawal) begin(cause error) {
 	w.cause.Store(&cause)
-	if l := w.node.leading.Load(); l != nil {
-		l.cancel()
+	if l := w.node.cfg.Leadership(); l != nil {
+		l.End()
 	}
 }
 

@@ -1,4 +1,4 @@
-package cluster
+package health
 
 import (
 	"slices"
@@ -26,7 +26,7 @@ const unreachableLimit = 10 * time.Second
 
 // reachability tracks which voters can reach each other.
 type reachability struct {
-	node   *Node
+	node   *node
 	report atomic.Pointer[[]string] // IDs of the members that this node cannot reach
 }
 
@@ -40,7 +40,7 @@ func (r *reachability) unreachable() []string {
 
 // update refreshes this node's own report, and returns the reports of all voters.
 func (r *reachability) update(members []raft.Server) reachReports {
-	self := r.node.cfg.ID
+	self := r.node.ID
 	reports := reachReports{unreachable: make(map[string][]string)}
 	var own []string
 	for _, s := range members {
@@ -51,7 +51,7 @@ func (r *reachability) update(members []raft.Server) reachReports {
 		if id == self {
 			continue
 		}
-		if c := r.node.peers.contact(id); c.IsReachable() && c.Hello.Running {
+		if c := r.node.cfg.Contact(id); c.IsReachable() && c.Hello.Running {
 			reports.unreachable[id] = c.Hello.Unreachable
 		} else {
 			own = append(own, id)
