@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/disk"
+	"leasehold/cluster/internal/membership"
 	"leasehold/cluster/internal/replica"
 	"leasehold/fsm"
 	"leasehold/lease"
@@ -135,7 +136,7 @@ func (e *RestorationError) Error() string { return e.reason.Error() }
 // modifies state so that no lease is held. All future tokens are greater than the number that it
 // returns. If it fails, either nothing was written, or the error says what to delete.
 func Restore(state *lease.Table, to Restoration) (uint64, error) {
-	if err := cmp.Or(checkID(to.Node.ID), checkAddress("the address of node "+to.Node.ID, to.Node.Address)); err != nil {
+	if err := cmp.Or(membership.CheckID(to.Node.ID), membership.CheckAddress("the address of node "+to.Node.ID, to.Node.Address)); err != nil {
 		return 0, &RestorationError{err}
 	}
 	now := time.Now()

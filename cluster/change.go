@@ -10,48 +10,27 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/internal/membership"
 	"leasehold/cluster/internal/replica"
+	"leasehold/transport"
 )
 
 // The leader changes one member at a time, each with its own log entry, so that any majority of the
 // old voters overlaps with any majority of the new voters (Raft thesis, section 4.1). Joins, moves,
-// promotions and removals all go through membership.change, so all of them pass the same safety
-// check, membership.checkMajority.
+// promotions and removals all go through changer.change, so all of them pass the same safety
+// check, changer.checkMajority. Package membership decides which changes are needed.
 
-// memberChange adds, updates or removes one member.
-type memberChange struct {
-	member raft.Server // the member after the change, or the member to remove
-	remove bool
-	// needs lists the members that must confirm a request, in addition to a majority of the new voters.
-	// They may lack the latest entries, because a member with a slow disk always does.
-	needs []raft.Server
+// changer commits changes of the members.
+type changer struct {
+	node     *Node
+	changing chan struct{} // semaphore (capacity 1), held by the goroutine that changes the members
 }
 
-// applyTo returns the members after the change.
-func (c *memberChange) applyTo(servers []raft.Server) []raft.Server {
-	next := slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.ID == c.member.ID })
-	if c.remove {
-		return next
-	}
-	return append(next, c.member)
-}
-
-// planMove returns the change that gives the only voter another address. If a nonvoter has that
-// address, the change removes the nonvoter instead, and the move comes next.
-func planMove(servers []raft.Server, member raft.Server, address string) *memberChange {
-	for _, other := range servers {
-		if string(other.Address) == address && other.Suffrage != raft.Voter {
-			return &memberChange{member: other, remove: true}
-		}
-	}
-	member.Address = raft.ServerAddress(address)
-	return &memberChange{member: member}
-}
+func newChanger(n *Node) *changer { return &changer{node: n, changing: make(chan struct{}, 1)} }
 
 // beginChange returns nil if this node is the leader and is not stepping down. The change then
 // counts as in flight until the caller calls inFlight.leave.
-func (m *membership) beginChange(ctx context.Context) error {
-	n := m.node
+func (n *Node) beginChange(ctx context.Context) error {
 	if _, err := n.requireLeader(ctx); err != nil {
 		return err
 	}
@@ -63,9 +42,9 @@ func (m *membership) beginChange(ctx context.Context) error {
 
 // change repeatedly calls plan with the current members and commits the change that plan returns,
 // until plan returns nil. It returns the index of the final configuration.
-func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memberChange, error)) (uint64, error) {
+func (m *changer) change(ctx context.Context, plan func([]raft.Server) (*membership.Change, error)) (uint64, error) {
 	n := m.node
-	if err := m.beginChange(ctx); err != nil {
+	if err := n.beginChange(ctx); err != nil {
 		return 0, err
 	}
 	defer n.proposer.inFlight.leave()
@@ -93,7 +72,7 @@ func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memb
 		if err := m.checkMajority(ctx, servers, c); err != nil {
 			return 0, err
 		}
-		if c.remove && c.member.ID == n.replica.RaftID() {
+		if c.Remove && c.Member.ID == n.replica.RaftID() {
 			return 0, m.handOver(ctx)
 		}
 		if err := m.commit(ctx, c, index); err != nil {
@@ -114,21 +93,21 @@ const changePoll = 10 * time.Millisecond
 //
 // A configuration takes effect as soon as it is appended. Without such a majority, the cluster
 // would stop, and the change could never be undone.
-func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c *memberChange) error {
-	voters := replica.VotersOf(c.applyTo(servers))
+func (m *changer) checkMajority(ctx context.Context, servers []raft.Server, c *membership.Change) error {
+	voters := replica.VotersOf(c.ApplyTo(servers))
 	if len(voters) == 0 {
-		return &Unsafe{fmt.Sprintf("%s is the only voter; to shut down the cluster, stop that node", replica.NodeID(c.member.ID))}
+		return &Unsafe{fmt.Sprintf("%s is the only voter; to shut down the cluster, stop that node", replica.NodeID(c.Member.ID))}
 	}
 	majority := len(voters)/2 + 1
 	hasMajority := func(silent []raft.Server) bool { return len(voters)-len(silent) >= majority }
 	// Changing the number of voters can leave the cluster unable to tolerate another failure, so
 	// first wait for all voters. A voter may crash during that wait, so the decision is based on a
-	// second wait, which needs only a majority and c.needs.
+	// second wait, which needs only a majority and c.Needs.
 	var silent []raft.Server
 	if len(voters) != len(replica.VotersOf(servers)) {
 		silent = m.awaitConfirmations(ctx, voters, func(silent []raft.Server) bool { return len(silent) == 0 })
 	}
-	missing := m.trackConfirmations(c.needs)
+	missing := m.trackConfirmations(c.Needs)
 	enough := func(silent []raft.Server) bool { return hasMajority(silent) && len(missing()) == 0 }
 	if hasMajority(silent) {
 		silent = m.awaitConfirmations(ctx, voters, enough)
@@ -152,7 +131,7 @@ func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c
 // awaitConfirmations waits for members to confirm every entry that is committed now, in response to
 // a request that is sent after this call. It returns the silent members, which have not confirmed,
 // as soon as done(silent) is true or the time is up.
-func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Server, done func(silent []raft.Server) bool) []raft.Server {
+func (m *changer) awaitConfirmations(ctx context.Context, members []raft.Server, done func(silent []raft.Server) bool) []raft.Server {
 	n := m.node
 	ctx, cancel := context.WithTimeout(ctx, max(replica.ReachableFor, 2*n.cfg.HeartbeatTimeout))
 	defer cancel()
@@ -172,7 +151,7 @@ func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Serv
 
 // trackConfirmations returns a function that lists the members that have confirmed no request since
 // this call.
-func (m *membership) trackConfirmations(members []raft.Server) (missing func() []raft.Server) {
+func (m *changer) trackConfirmations(members []raft.Server) (missing func() []raft.Server) {
 	before := make(map[raft.ServerID]time.Time)
 	for _, s := range members {
 		_, before[s.ID] = m.node.shim.Confirmed(s.ID)
@@ -188,16 +167,16 @@ func (m *membership) trackConfirmations(members []raft.Server) (missing func() [
 // commit proposes a change that was planned for the configuration at index. It returns nil if the
 // change was committed, and also if the change was skipped because the configuration had changed in
 // the meantime.
-func (m *membership) commit(ctx context.Context, c *memberChange, index uint64) error {
-	n, s := m.node, c.member
-	if id := replica.NodeID(s.ID); c.remove {
+func (m *changer) commit(ctx context.Context, c *membership.Change, index uint64) error {
+	n, s := m.node, c.Member
+	if id := replica.NodeID(s.ID); c.Remove {
 		n.log.Info("membership change", "removed", id, "address", s.Address)
 	} else {
 		n.log.Info("membership change", "node", id, "address", s.Address, "as", strings.ToLower(s.Suffrage.String()))
 	}
 	err := n.shim.Await(ctx, func() raft.Future {
 		switch {
-		case c.remove:
+		case c.Remove:
 			return n.raft.RemoveServer(s.ID, index, enqueueTimeout)
 		case s.Suffrage == raft.Voter:
 			// The library sends this entry before it counts the new voter, and ignores a confirmation
@@ -224,7 +203,7 @@ func (m *membership) commit(ctx context.Context, c *memberChange, index uint64) 
 }
 
 // handOver transfers leadership, so that the next leader can remove this node.
-func (m *membership) handOver(ctx context.Context) error {
+func (m *changer) handOver(ctx context.Context) error {
 	next, err := m.node.Transfer(ctx, "")
 	if err != nil {
 		return err
@@ -232,16 +211,63 @@ func (m *membership) handOver(ctx context.Context) error {
 	return &HandedOver{&NotLeader{next}}
 }
 
+// changeTimeout bounds a change of the members that no client waits for.
+const changeTimeout = 5 * time.Second
+
+// handleJoin responds to a request to join or to move.
+func (m *changer) handleJoin(ctx context.Context, from transport.Hello) transport.Admission {
+	if !m.node.replica.Started() {
+		return transport.Admission{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	index, err := m.change(ctx, func(servers []raft.Server) (*membership.Change, error) {
+		return m.node.members.PlanAdmission(ctx, servers, from)
+	})
+	if err == nil {
+		return transport.Admission{Index: index}
+	}
+	var response transport.Admission
+	if other, ok := errors.AsType[*NotLeader](err); ok {
+		response.Leader = other.Leader.Address
+	} else if stale, ok := errors.AsType[*StaleError](err); ok {
+		response.RunningAt, response.Waiting = stale.Address, err.Error() // Earlier versions only wait.
+	} else if taken := m.node.members.CheckNotTaken(m.node.replica.Servers(), from); taken != nil {
+		response.Waiting = taken.Error() // The operator must act, whether or not there is a leader.
+	} else {
+		response.Waiting = err.Error()
+	}
+	return response
+}
+
+// promotionCheck is how often the leader looks for an automatic change.
+const promotionCheck = 500 * time.Millisecond
+
+// lead makes the automatic membership changes, such as promotions, until the leadership ends.
+func (m *changer) lead(ctx context.Context) {
+	for replica.Sleep(ctx, promotionCheck) == nil {
+		if c, _ := m.node.members.PlanAutomaticChange(m.node.replica.Servers()); c == nil {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, 2*changeTimeout)
+		_, err := m.change(attempt, m.node.members.PlanAutomaticChange)
+		cancel()
+		if err != nil && ctx.Err() == nil {
+			m.node.log.Warn("cannot change the membership; retrying", "error", err)
+		}
+	}
+}
+
 // Remove removes a member from the cluster, and returns the index of the configuration without it.
 // If the member is this leader, Remove only transfers leadership and returns *HandedOver; the
 // client then retries at the new leader.
 func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
 	var target raft.ServerID // Once this is set, a new node that joins with the same ID is not removed.
-	return n.members.change(ctx, func(servers []raft.Server) (*memberChange, error) {
+	return n.changer.change(ctx, func(servers []raft.Server) (*membership.Change, error) {
 		for _, s := range servers {
 			if s.ID == target || target == "" && replica.NodeID(s.ID) == id {
 				target = s.ID
-				return &memberChange{member: s, remove: true}, nil
+				return &membership.Change{Member: s, Remove: true}, nil
 			}
 		}
 		if target == "" {

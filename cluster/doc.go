@@ -19,24 +19,28 @@
 //   - The type named peers sends probes to the other nodes. A probe is a small request outside of
 //     Raft, to which a node responds with its identity, term and last log index (a
 //     [transport.Hello]).
-//   - The type named membership forms the cluster, and adds and removes members.
+//   - The changer commits changes of the members.
+//
+// Three packages in the directory internal support these types. Package membership decides who
+// belongs to the cluster, and package health decides when a leader should be replaced. Both build on
+// package replica, which holds Raft, the stores and the node's identity.
 //
 // # Where to start reading
 //
 // Start with [Node.Acquire] in acquire.go. It calls leadership.write in write.go, which hands the
 // command to the proposer in propose.go. When Raft has committed the entry, statemachine.go passes
 // it to package fsm, and the result returns through proposer.commit. The other subjects are in
-// these files:
+// these files, of which those of the three packages are under internal:
 //
 //	a waiting acquire   acquire.go, expiry/conn.go, expiry/wait.go
 //	an expiry           leadership.go, expiry/keeper.go, expiry/propose.go
 //	a read              read.go, readindex.go, peers.go
-//	a new leader        fastfailover.go, leadership.go, expiry/takeover.go
-//	start and stop      open.go, identity.go
-//	membership          membership.go, bootstrap.go, join.go, admission.go, change.go, promote.go
-//	stepping down       transfer.go, watchdog.go, stall.go
-//	upgrades            level.go, storedlevel.go
-//	backup and restore  backup.go, life.go, stranger.go
+//	a new leader        health/fastfailover.go, leadership.go, expiry/takeover.go
+//	start and stop      open.go, layers.go, replica/identity.go
+//	membership          membership/membership.go, change.go
+//	stepping down       transfer.go, health/watchdog.go, health/stall.go
+//	upgrades            level.go, replica/storedlevel.go
+//	backup and restore  backup.go, membership/life.go, membership/stranger.go
 //	lab mode            lab.go, trace.go
 //
 // The workarounds for the Raft library are in internal/raftfix, with a few exceptions.

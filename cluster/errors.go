@@ -201,3 +201,36 @@ type DivergedError struct {
 func (e *DivergedError) Error() string {
 	return fmt.Sprintf("the state of %s differs from the state of a majority of the voters at index %d; keep its data directory for analysis, and replace the node using an empty directory", e.ID, e.Index)
 }
+
+// RemovedError reports that the node is no longer a member of its cluster, and never will be
+// again with this data directory.
+type RemovedError struct {
+	ID    string
+	Index uint64 // index of the first configuration without the node, as far as the node knows
+}
+
+func (e *RemovedError) Error() string {
+	return fmt.Sprintf("%s was removed at index %d; to join again, start it with an empty data directory", e.ID, e.Index)
+}
+
+// StaleError reports that another copy of the node's data directory has become the member. This
+// copy lacks the writes that the other copy has acknowledged since, so it can never be used again.
+type StaleError struct {
+	ID      string
+	Address string // where the other copy ran
+}
+
+func (e *StaleError) Error() string {
+	return fmt.Sprintf("this data directory is a stale copy: %s has continued at %s on another copy; delete this directory", e.ID, e.Address)
+}
+
+// ConflictError reports that the node has found other nodes that could grant the same leases. The
+// node refuses to start until [Folder.ClearConflict] is called on its data directory.
+type ConflictError struct {
+	ID     string
+	Detail string // what the node has found, and how to resolve the conflict
+}
+
+func (e *ConflictError) Error() string {
+	return fmt.Sprintf(`%s; %s stays down on this data directory until you run "leasehold clear-conflict --data DIR"`, e.Detail, e.ID)
+}

@@ -9,18 +9,9 @@ import (
 // every response to a probe.
 func (n *Node) hello() transport.Hello {
 	id := n.replica.Identity()
-	h := transport.Hello{
-		ID: id.ID, Address: n.cfg.Address, Incarnation: id.Incarnation, ClusterID: id.ClusterID,
-		Founders: id.Founders, Formed: id.Formed, Listed: id.FoundersAt,
-		MemberSince: memberSince(id), AddressSince: id.AddressSince, Progress: true, InstallProgress: true, Level: n.level(),
-	}
-	if h.Listed == nil {
-		h.Listed, h.Undecided = addressesByID(n.cfg.Founders), !n.members.mayForm.Load()
-	}
-	if next := n.members.nextIncarnation.Load(); next != nil && *next != id.Incarnation {
-		// A node that is moving presents itself as a node that is not a member yet.
-		h.Incarnation, h.Replaces, h.MemberSince = *next, id.Incarnation, 0
-	}
+	h := n.members.Introduce(id)
+	h.Progress, h.InstallProgress = true, true
+	h.Level = n.level()
 	if n.cfg.Keys != nil {
 		h.Keys = n.cfg.Keys().ID
 	}

@@ -102,7 +102,7 @@ func (l *leadership) run() {
 	l.node.log.Info("became the leader", "term", l.term, "leases", leases, "took", time.Since(started).Round(time.Millisecond))
 	var tasks sync.WaitGroup
 	tasks.Go(func() { l.keeper.Arm(l.ctx) })
-	tasks.Go(func() { l.node.members.lead(l.ctx) })
+	tasks.Go(func() { l.node.changer.lead(l.ctx) })
 	defer tasks.Wait()
 	l.keeper.Run(l.ctx)
 }

@@ -8,7 +8,6 @@ import (
 
 	"leasehold/cluster/internal/replica"
 	"leasehold/lease"
-	"leasehold/transport"
 )
 
 // The upgrade gate keeps a new kind of log entry out of the log until every member understands it.
@@ -26,9 +25,6 @@ import (
 
 // NotUpgraded is the code of a [LimitError] for a request that some members would not understand.
 const NotUpgraded = "not_upgraded"
-
-// levelOf returns the level of the node that sent h. The versions without levels send none.
-func levelOf(h transport.Hello) int { return max(h.Level, 1) }
 
 // level returns the level that this node supports.
 func (n *Node) level() int { return lease.MaxLevel - n.cfg.levelsBehind }
@@ -72,17 +68,9 @@ func (n *Node) obstaclesTo(level int, since time.Time) (obstacles []string, isFi
 		case id != n.cfg.ID && !c.Asked.After(since):
 			obstacles = append(obstacles, id+" does not respond (start it or remove it)")
 			isFinal = isFinal && !c.ConnRefusedAt.Before(since)
-		case levelOf(c.Hello) < level:
+		case replica.LevelOf(c.Hello) < level:
 			obstacles = append(obstacles, id+" runs an older version")
 		}
 	}
 	return obstacles, isFinal
-}
-
-// checkLevel returns an error if a node that wants to join could not apply the log.
-func (m *membership) checkLevel(from transport.Hello) error {
-	if needed := m.node.stateLevel(); levelOf(from) < needed {
-		return fmt.Errorf("%s supports only level %d, but the cluster's data needs level %d; upgrade that node", from.ID, levelOf(from), needed)
-	}
-	return nil
 }

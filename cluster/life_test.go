@@ -48,7 +48,7 @@ func TestSoleInitialMember_Wiped_WaitsAndJoins(t *testing.T) {
 }
 
 // A claim is a probe from a cluster that expects one of its own members at this address (see
-// life.go). A claim that arrives while the node is joining that cluster must not stop the node
+// membership/life.go). A claim that arrives while the node is joining that cluster must not stop the node
 // afterwards.
 func TestSoleInitialMember_ClaimedWhileJoining_KeepsRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -127,7 +127,7 @@ func restoreAs(t *testing.T, id string, backup func() *lease.Table) *cluster.Fol
 }
 
 // Each restore begins a new life of the cluster, which has the same cluster ID but its own log (see
-// life.go). If one backup is restored on every node and the nodes start with their old flags, only
+// membership/life.go). If one backup is restored on every node and the nodes start with their old flags, only
 // the first node starts.
 func TestRestore_OnEveryNode_StartsOneLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

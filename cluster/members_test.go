@@ -282,7 +282,7 @@ func TestMembers_RejoinedNode_DoesNotVoteAsItsFormerSelf(t *testing.T) {
 			c.Start(id)
 		}
 		c.Until("five nodes vote", func() bool { return strings.Count(suffrages(leader), " voter") == 5 })
-		transfer(t, c, "n3") // A promotion can cause an election; see membership.commit.
+		transfer(t, c, "n3") // A promotion can cause an election; see changer.commit.
 		mustRemove(t, leader, "n2")
 		awaitFailure(t, c.Node("n2"))
 		c.Close("n2")

@@ -54,7 +54,7 @@ func (p *peers) update(ctx context.Context, wg *sync.WaitGroup) {
 	defer p.mu.Unlock()
 	wanted := make(map[string]bool)
 	for _, s := range p.node.replica.Servers() {
-		peer := peerOf(s.ID, s.Address)
+		peer := Peer(replica.PeerOf(s.ID, s.Address))
 		if peer.ID == p.node.cfg.ID {
 			continue
 		}
@@ -252,7 +252,7 @@ func (l *link) failed(n *Node, err error) {
 	if !ok {
 		return
 	}
-	n.members.handleRefusal(refused)
+	n.members.HandleRefusal(refused)
 	if refused.Text != l.refusal {
 		l.refusal = refused.Text
 		n.log.Warn("a peer refuses this node", "node", l.peer.ID, "reason", refused.Text)
@@ -262,7 +262,7 @@ func (l *link) failed(n *Node, err error) {
 // connect opens the connection to the peer, unless it is open.
 func (l *link) connect(ctx context.Context, n *Node) (err error) {
 	if l.probe == nil {
-		to := transport.Target{Address: l.peer.Address, Member: n.members.addressee(l.member, l.peer.Address), RoundTrip: replica.ProbeTimeout}
+		to := transport.Target{Address: l.peer.Address, Member: n.members.Addressee(l.member, l.peer.Address), RoundTrip: replica.ProbeTimeout}
 		l.probe, err = n.replica.Transport.ProbeTarget(ctx, to)
 	}
 	return err

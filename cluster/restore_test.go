@@ -291,7 +291,7 @@ func TestRestore_OldNodesStayApart(t *testing.T) {
 }
 
 // A node of the first release does not check whether its peer belongs to the same life of the
-// cluster, that is, to the same restore (see life.go). So the node that accepts the connection must
+// cluster, that is, to the same restore (see membership/life.go). So the node that accepts the connection must
 // check.
 func TestNode_RefusesAnotherLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/internal/membership"
 	"leasehold/cluster/internal/replica"
 	"leasehold/fsm"
 	"leasehold/lease"
@@ -74,7 +75,7 @@ func (n *Node) Status() Status {
 		s.Leases, s.Waiters, s.Registers = t.Len(), t.Waiters(), t.Registers()
 		s.ClusterID, s.StateLevel = t.ClusterID(), t.Level()
 	})
-	s.LifeID = lifeID(n.replica.Identity().Founders, s.ClusterID)
+	s.LifeID = membership.LifeID(n.replica.Identity().Founders, s.ClusterID)
 	if n.replica.Started() {
 		s.Role = roleOf(n.raft.State())
 		s.Term, s.LastIndex, s.CommitIndex = n.raft.CurrentTerm(), n.raft.LastIndex(), n.raft.CommitIndex()
@@ -132,7 +133,7 @@ func (n *Node) Ready() error {
 	if applied := n.Applied().Index; n.raft.AppliedIndex() < leaderIndex || !isApplied(leaderIndex, applied, n.replica.Stores.Log) {
 		return fmt.Errorf("this node is catching up: it has applied index %d, and the leader was at index %d", applied, leaderIndex)
 	}
-	if n.members.awaitsVote() { // An operator who waits for readiness must not stop the next node yet.
+	if n.members.AwaitsVote() { // An operator who waits for readiness must not stop the next node yet.
 		return errors.New("this node is waiting to become a voter")
 	}
 	return nil
@@ -202,7 +203,7 @@ type Members struct {
 // Members returns the latest configuration in this node's log, sorted by node ID.
 func (n *Node) Members() Members {
 	m := Members{ClusterID: n.clusterID(), Leader: n.knownLeader()}
-	m.LifeID = lifeID(n.replica.Identity().Founders, m.ClusterID)
+	m.LifeID = membership.LifeID(n.replica.Identity().Founders, m.ClusterID)
 	leads := n.replica.Started() && n.raft.State() == raft.Leader
 	servers := n.replica.Servers()
 	for i, member := range membersOf(servers) {
@@ -211,7 +212,7 @@ func (n *Node) Members() Members {
 		if member.ID == n.cfg.ID {
 			s.Level = n.level()
 		} else if s.LastHeard >= 0 {
-			s.Level = levelOf(n.peers.contact(member.ID).Hello)
+			s.Level = replica.LevelOf(n.peers.contact(member.ID).Hello)
 		}
 		voter := member.Suffrage == "voter"
 		if voter {
@@ -221,7 +222,7 @@ func (n *Node) Members() Members {
 			s.Behind = int64(n.peers.behind(member.ID))
 		}
 		if leads && !voter {
-			s.Waiting = n.members.whyNotVoter(servers[i])
+			s.Waiting = n.members.WhyNotVoter(servers[i])
 		}
 		m.Members = append(m.Members, s)
 	}
@@ -235,29 +236,13 @@ func (n *Node) Members() Members {
 func membersOf(servers []raft.Server) []Member {
 	members := make([]Member, 0, len(servers))
 	for _, s := range servers {
-		m := Member{Peer: peerOf(s.ID, s.Address), Suffrage: "nonvoter"}
+		m := Member{Peer: Peer(replica.PeerOf(s.ID, s.Address)), Suffrage: "nonvoter"}
 		if s.Suffrage == raft.Voter {
 			m.Suffrage = "voter"
 		}
 		members = append(members, m)
 	}
 	return members
-}
-
-// whyNotVoter explains, from the leader's point of view, why a nonvoter has not been promoted.
-func (m *membership) whyNotVoter(s raft.Server) string {
-	n, id := m.node, replica.NodeID(s.ID)
-	behind := n.peers.behind(id)
-	next, _ := m.planAutomaticChange(n.replica.Servers())
-	switch {
-	case !n.peers.responds(id):
-		return "does not respond"
-	case behind > 0:
-		return fmt.Sprintf("is catching up, %d entries behind", behind)
-	case !m.isReady(s, len(replica.VotersOf(n.replica.Servers()))), next != nil && slices.Contains(next.needs, s):
-		return "has caught up, and becomes a voter in a moment if one is needed"
-	}
-	return "spare: replaces the next voter that is removed"
 }
 
 // Meter receives measurements from a node. Its methods must return quickly, because requests and

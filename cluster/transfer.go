@@ -42,7 +42,7 @@ const (
 func (n *Node) Transfer(ctx context.Context, id string) (Peer, error) {
 	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
-	if err := n.members.beginChange(ctx); err != nil {
+	if err := n.beginChange(ctx); err != nil {
 		return Peer{}, err
 	}
 	defer n.proposer.inFlight.leave()

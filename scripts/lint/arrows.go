@@ -24,7 +24,7 @@ var arrows = map[string][]string{
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
 	"web":          {},
-	"cluster":      {"cluster/expiry", "cluster/disk", "cluster/internal/trace", "cluster/internal/health", "fsm", "keys", "transport"},
+	"cluster":      {"cluster/expiry", "cluster/disk", "cluster/internal/trace", "cluster/internal/health", "cluster/internal/membership", "fsm", "keys", "transport"},
 	"metrics":      {"cluster"},
 	"fsm":          {"lease"},
 	"transport":    {"transport/faulty", "transport/memory", "certs", "internal/oserr", "internal/overload"},
@@ -125,9 +125,10 @@ var arrows = map[string][]string{
 	"cluster/disk/segments": {},
 	"cluster/expiry":        {"lease", "faults/lab"},
 
-	// The layers of a node, below package cluster.
-	"cluster/internal/health":  {"cluster/internal/replica"},
-	"cluster/internal/replica": {"cluster/disk", "fsm", "transport"},
+	// The layers of a node, below package cluster. membership and health do not import each other.
+	"cluster/internal/membership": {"cluster/internal/replica", "keys"},
+	"cluster/internal/health":     {"cluster/internal/replica"},
+	"cluster/internal/replica":    {"cluster/disk", "fsm", "transport"},
 
 	// The workarounds for hashicorp/raft do not depend on the rest of leasehold.
 	"cluster/internal/raftfix": {},

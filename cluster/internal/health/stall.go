@@ -31,7 +31,8 @@ const (
 	// a working disk.
 	stallLimit = disk.WriteTimeout + 2*time.Second
 	// slowWork is the time to store and apply a batch from which a timeout is blamed on the leader. It is
-	// lower than replica.SlowCommit, because a request also waits for followers, and sometimes for three batches.
+	// lower than replica.SlowCommit, because a request also waits for followers, and sometimes for three
+	// batches.
 	slowWork = replica.ResponseTimeout / 4
 	// A leader is too slow after lateLimit late batches, each at most lateDistance batches after the
 	// previous one. A working disk also pauses now and then.

@@ -36,10 +36,10 @@
 //     although the library's timeout for a snapshot can be minutes.
 //   - transport/dial.go names the intended member when it connects, and any other node refuses the
 //     connection.
-//   - cluster/internal/health/watchdog.go withdraws a leader whose disk hangs. The library would continue its
-//     heartbeats, so the followers would never replace a leader that cannot commit.
-//   - cluster/bootstrap.go completes an interrupted bootstrap. The library writes term 1 and entry 1
-//     separately, and refuses to start over after a crash between the two writes.
+//   - cluster/internal/health/watchdog.go withdraws a leader whose disk hangs. The library would
+//     continue its heartbeats, so the followers would never replace a leader that cannot commit.
+//   - cluster/internal/membership/bootstrap.go completes an interrupted bootstrap. The library writes
+//     term 1 and entry 1 separately, and refuses to start over after a crash between the two writes.
 //   - cluster/disk/guard.go stops the node when a write fails. The library would panic, ignore the
 //     error, or win the next election and fail again.
 //   - cluster/disk/recovery.go repairs a saved term that an older release has lowered.

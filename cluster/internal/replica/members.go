@@ -42,6 +42,11 @@ func JoinedID(id, incarnation string) raft.ServerID {
 	return raft.ServerID(id + IncarnationMark + incarnation)
 }
 
+// PeerOf returns the node ID and the address of a member.
+func PeerOf(id raft.ServerID, address raft.ServerAddress) Peer {
+	return Peer{NodeID(id), string(address)}
+}
+
 // NodeID returns the node ID of a member, without the incarnation.
 func NodeID(id raft.ServerID) string {
 	name, _, _ := strings.Cut(string(id), IncarnationMark)

@@ -123,7 +123,7 @@ func (r *Replica) KnownLeader() Peer {
 		return Peer{}
 	}
 	address, id := r.Raft.LeaderWithID()
-	return Peer{NodeID(id), string(address)}
+	return PeerOf(id, address)
 }
 
 // SnapshotIndex returns the last index that the newest snapshot covers, or 0 if there is none.

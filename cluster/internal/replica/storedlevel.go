@@ -12,9 +12,9 @@ import (
 	"leasehold/lease"
 )
 
-// A data directory records the level of its data (cluster/level.go) before it stores that data, so a version
-// that cannot read the data refuses the directory. Such a version might otherwise skip the newest
-// snapshot, start from an older one, and grant a lease that is held.
+// A data directory records the level of its data (cluster/level.go) before it stores that data, so a
+// version that cannot read the data refuses the directory. Such a version might otherwise skip the
+// newest snapshot, start from an older one, and grant a lease that is held.
 
 // snapshotHead is enough bytes of a snapshot for [fsm.LevelOf].
 const snapshotHead = 64

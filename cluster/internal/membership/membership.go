@@ -1,4 +1,39 @@
-package cluster
+// Package membership decides who belongs to the cluster. It forms, joins and leaves a cluster for this
+// node, checks the nodes that connect to it, and plans the changes that a leader should make.
+// cluster/change.go commits those changes. Start reading at [Manager.CheckStart].
+//
+// A member is a node ID together with one data directory, which a random number called the
+// incarnation identifies (see [replica.IncarnationMark]). A member moves when it restarts at another
+// address, possibly on a copy of its directory. It then becomes a new member, and all other copies of
+// the directory belong to a removed member.
+//
+// These are the states of a data directory:
+//
+//	state      event                                          next state
+//	empty      the node forms the cluster (bootstrap.go)      member, as a voter
+//	empty      the node joins a cluster (join.go)             member, as a nonvoter until promoted
+//	member     the node is removed (cluster/change.go)        removed
+//	member     the node starts at another address (join.go)   moving
+//	moving     the cluster admits the node                    a new member, as a nonvoter until promoted
+//	moving     the original directory is running              stale
+//	member     the node finds another cluster (life.go)       in conflict, until an operator clears it
+//
+// Raft runs only in the member state. The removed and stale states are permanent: a node that has
+// saved one of them can return only with an empty directory. Each transition is saved in the node's
+// [disk.Identity] before the node acts on it.
+//
+// Three rules hold for every transition:
+//
+//   - A missing response never counts as agreement. A cluster forms only when every address that
+//     the node was given has responded, and the membership changes only when a majority has just
+//     responded (cluster/change.go).
+//   - A member's address never changes, unless the member is the only voter (join.go).
+//   - Only a committed configuration can declare a data directory removed or stale, and only if
+//     that configuration is newer than the configuration that the directory knows (connections.go).
+//
+// One goroutine at a time drives this node's transitions: it runs cluster.Open, then
+// [Manager.Enter], and then [Manager.Run]. Only stopping the node may happen on any goroutine.
+package membership
 
 import (
 	"context"
@@ -12,45 +47,36 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/disk"
 	"leasehold/cluster/internal/replica"
+	"leasehold/keys"
 	"leasehold/transport"
 )
 
-// membership decides who belongs to the cluster. A member is a node ID together with one data
-// directory, which a random number called the incarnation identifies (see replica.IncarnationMark). A
-// member moves when it restarts at another address, possibly on a copy of its directory. It then
-// becomes a new member, and all other copies of the directory belong to a removed member.
-//
-// These are the states of a data directory:
-//
-//	state      event                                          next state
-//	empty      the node forms the cluster (bootstrap.go)      member, as a voter
-//	empty      the node joins a cluster (join.go)             member, as a nonvoter until promoted
-//	member     the node is removed (change.go)                removed
-//	member     the node starts at another address (join.go)   moving
-//	moving     the cluster admits the node                    a new member, as a nonvoter until promoted
-//	moving     the original directory is running              stale
-//	member     the node finds another cluster (life.go)       in conflict, until an operator clears it
-//
-// Raft runs only in the member state. The removed and stale states are permanent: a node that has
-// saved one of them can return only with an empty directory. Each transition is saved in the node's
-// [Identity] before the node acts on it.
-//
-// Three rules hold for every transition:
-//
-//   - A missing response never counts as agreement. A cluster forms only when every address that
-//     the node was given has responded, and the membership changes only when a majority has just
-//     responded (change.go).
-//   - A member's address never changes, unless the member is the only voter (join.go).
-//   - Only a committed configuration can declare a data directory removed or stale, and only if
-//     that configuration is newer than the configuration that the directory knows (admission.go).
-//
-// One goroutine at a time drives this node's transitions: it runs [Open], then membership.enter,
-// and then membership.run. Only stopping the node may happen on any goroutine.
-type membership struct {
-	node *Node
-	// changing is a semaphore (capacity 1), held by the goroutine that changes the members.
-	changing chan struct{}
+// Config gives a [Manager] its settings, and what it needs from package cluster.
+type Config struct {
+	Founders      []replica.Peer    // the initial members (--cluster)
+	Join          []string          // addresses of members (--join)
+	Keys          func() *keys.Ring // nil if the node does not use API keys
+	UsesTLS       bool
+	FailoverBound time.Duration // the longest time that a quorum needs to replace its leader
+
+	Contact    func(id string) replica.Contact // returns what the latest probes showed about a peer
+	Responds   func(id string) bool            // reports whether a member is reachable, or is this node
+	Hello      func() transport.Hello          // returns this node's complete hello
+	StateLevel func() int                      // returns the level that the replicated state needs
+	RaftConfig func() *raft.Config
+
+	// These functions create the errors that stop a node, whose types package cluster exports.
+	RemovedError, DivergedError func(id string, index uint64) error
+	StaleError                  func(id, address string) error
+	ConflictError               func(id, detail string) error
+}
+
+// Manager holds the state of one node's membership.
+type Manager struct {
+	node *replica.Replica
+	cfg  Config
 	// claims has capacity 1. It receives the hellos of nodes that expect a member of their own
 	// cluster at this node's address. life.go explains such claims.
 	claims chan transport.Hello
@@ -74,55 +100,71 @@ type membership struct {
 	nextIncarnation atomic.Pointer[string]
 }
 
-func newMembership(n *Node) *membership {
-	return &membership{
-		node: n, changing: make(chan struct{}, 1), yielding: make(chan struct{}, 1), claims: make(chan transport.Hello, 1),
-	}
+// New returns the manager of a node. It starts no goroutines.
+func New(node *replica.Replica, cfg Config) *Manager {
+	return &Manager{node: node, cfg: cfg, yielding: make(chan struct{}, 1), claims: make(chan transport.Hello, 1)}
 }
 
-// prepareDirectory checks that the data directory belongs to this node and may still be used. It
+// Introduce returns the part of this node's hello that says who the node is and where it belongs.
+func (m *Manager) Introduce(id disk.Identity) transport.Hello {
+	h := transport.Hello{
+		ID: id.ID, Address: m.node.Address, Incarnation: id.Incarnation, ClusterID: id.ClusterID,
+		Founders: id.Founders, Formed: id.Formed, Listed: id.FoundersAt,
+		MemberSince: memberSince(id), AddressSince: id.AddressSince,
+	}
+	if h.Listed == nil {
+		h.Listed, h.Undecided = addressesByID(m.cfg.Founders), !m.mayForm.Load()
+	}
+	if next := m.nextIncarnation.Load(); next != nil && *next != id.Incarnation {
+		// A node that is moving presents itself as a node that is not a member yet.
+		h.Incarnation, h.Replaces, h.MemberSince = *next, id.Incarnation, 0
+	}
+	return h
+}
+
+// PrepareDirectory checks that the data directory belongs to this node and may still be used. It
 // gives an empty directory its identity. It runs before the node listens.
-func (m *membership) prepareDirectory() error {
+func (m *Manager) PrepareDirectory() error {
 	n := m.node
 	hasLog, err := m.hasLog()
 	if err != nil {
 		return fmt.Errorf("read the stored data: %w", err)
 	}
-	id := n.replica.Identity()
+	id := n.Identity()
 	switch {
-	case !hasLog && !id.Formed && id.JoinedAt == 0 && len(n.cfg.Founders)+len(n.cfg.Join) == 0:
-		return errNoFounders(n.cfg.ID)
+	case !hasLog && !id.Formed && id.JoinedAt == 0 && len(m.cfg.Founders)+len(m.cfg.Join) == 0:
+		return NoFoundersError(n.ID)
 	case id.ID == "":
-		id = Identity{ID: n.cfg.ID, Incarnation: replica.RandomID()}
-	case id.ID != n.cfg.ID:
-		return fmt.Errorf("the data belongs to node %s, but this node is %s", id.ID, n.cfg.ID)
+		id = disk.Identity{ID: n.ID, Incarnation: replica.RandomID()}
+	case id.ID != n.ID:
+		return fmt.Errorf("the data belongs to node %s, but this node is %s", id.ID, n.ID)
 	case id.RemovedAt != 0:
-		return &RemovedError{id.ID, id.RemovedAt}
+		return m.cfg.RemovedError(id.ID, id.RemovedAt)
 	case id.DivergedAt != 0:
-		return &DivergedError{id.ID, id.DivergedAt}
+		return m.cfg.DivergedError(id.ID, id.DivergedAt)
 	case id.SupersededBy != "":
-		return &StaleError{id.ID, id.SupersededBy}
+		return m.cfg.StaleError(id.ID, id.SupersededBy)
 	case id.Conflict != "":
-		return &ConflictError{id.ID, id.Conflict}
+		return m.cfg.ConflictError(id.ID, id.Conflict)
 	case id.Formed && !hasLog:
 		return errors.New("this node has been a member of a cluster, but its log is empty; starting it could lose acknowledged writes, so remove the member and let it join again with an empty data directory")
 	}
 	id.Formed = hasLog
 	if !hasLog && id.Founders == nil {
-		id.Address = n.cfg.Address // No cluster knows the earlier address, which may have been a typo.
+		id.Address = n.Address // No cluster knows the earlier address, which may have been a typo.
 	}
 	if id.AddressSince == 0 { // Earlier versions and Restore do not save this field.
 		if c := m.storedConfig(); c.addressOf(replica.RaftIDOf(id)) == id.Address {
 			id.AddressSince = c.index
 		}
 	}
-	return n.replica.UpdateIdentity(func(current *Identity) { *current = id })
+	return n.UpdateIdentity(func(current *disk.Identity) { *current = id })
 }
 
-// checkStart refuses to start this node if it finds a conflicting cluster (life.go). It reports
-// whether Raft can start immediately. If not, the caller must call enter first.
-func (m *membership) checkStart(ctx context.Context) (isMember bool, err error) {
-	id := m.node.replica.Identity()
+// CheckStart refuses to start this node if it finds a conflicting cluster (life.go). It reports
+// whether Raft can start immediately. If not, the caller must call Enter first.
+func (m *Manager) CheckStart(ctx context.Context) (isMember bool, err error) {
+	id := m.node.Identity()
 	if !id.Formed && id.JoinedAt == 0 {
 		return false, nil
 	}
@@ -135,9 +177,9 @@ func (m *membership) checkStart(ctx context.Context) (isMember bool, err error) 
 	return !m.mustMove(), nil
 }
 
-// enter blocks until this node is a member at its current address, so that Raft can start.
-func (m *membership) enter(ctx context.Context) error {
-	if id := m.node.replica.Identity(); !id.Formed && id.JoinedAt == 0 {
+// Enter blocks until this node is a member at its current address, so that Raft can start.
+func (m *Manager) Enter(ctx context.Context) error {
+	if id := m.node.Identity(); !id.Formed && id.JoinedAt == 0 {
 		if err := m.formOrJoin(ctx); err != nil {
 			return err
 		}
@@ -148,9 +190,9 @@ func (m *membership) enter(ctx context.Context) error {
 	return nil
 }
 
-// run keeps a member's identity up to date while Raft runs, and stops the node if it may no longer
+// Run keeps a member's identity up to date while Raft runs, and stops the node if it may no longer
 // take part in the cluster.
-func (m *membership) run(ctx context.Context) {
+func (m *Manager) Run(ctx context.Context) {
 	tick := time.NewTicker(replica.ProbeInterval)
 	defer tick.Stop()
 	asked := time.Now()
@@ -162,17 +204,17 @@ func (m *membership) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if index := m.removedAt(m.node.hello()); index != 0 {
+		if index := m.removedAt(m.cfg.Hello()); index != 0 {
 			m.stopRemoved(index)
 		}
 		if err := errors.Join(m.saveHasLog(), m.saveVersions()); err != nil {
-			m.node.log.Error("cannot save the node identity", "error", err)
+			m.node.Log.Error("cannot save the node identity", "error", err)
 		}
 		// A member without a log knows no peers that could report its removal, so it keeps sending
 		// join requests.
-		if !m.node.replica.Identity().Formed && time.Since(asked) >= joinRetry {
+		if !m.node.Identity().Formed && time.Since(asked) >= joinRetry {
 			if _, _, err := m.requestAdmission(ctx, m.knownAddresses()); err != nil {
-				m.node.replica.Fail(err)
+				m.node.Fail(err)
 			}
 			asked = time.Now()
 		}
@@ -181,25 +223,25 @@ func (m *membership) run(ctx context.Context) {
 
 // saveHasLog records that a node which has joined has received its first entry. If the log is found
 // empty later, it must have been lost.
-func (m *membership) saveHasLog() error {
-	if m.node.replica.Identity().Formed {
+func (m *Manager) saveHasLog() error {
+	if m.node.Identity().Formed {
 		return nil
 	}
 	if hasLog, err := m.hasLog(); err != nil || !hasLog {
 		return err
 	}
-	return m.node.replica.UpdateIdentity(func(id *Identity) { id.Formed = true })
+	return m.node.UpdateIdentity(func(id *disk.Identity) { id.Formed = true })
 }
 
 // hasLog reports whether this node has log entries or a snapshot. Unlike raft.HasExistingState, it
 // ignores a stored term, because a crash during bootstrap leaves a term behind although the node
 // has never voted.
-func (m *membership) hasLog() (bool, error) {
-	last, err := m.node.replica.Stores.Log.LastIndex()
+func (m *Manager) hasLog() (bool, error) {
+	last, err := m.node.Stores.Log.LastIndex()
 	if err != nil || last > 0 {
 		return last > 0, err
 	}
-	snapshots, err := m.node.replica.Stores.Snapshots.List()
+	snapshots, err := m.node.Stores.Snapshots.List()
 	return len(snapshots) > 0, err
 }
 
@@ -219,8 +261,8 @@ func (c configuration) addressOf(id raft.ServerID) string {
 
 // storedConfig returns the latest configuration on this node's disk, committed or not. It works
 // before Raft starts, and may read the whole log since the newest snapshot.
-func (m *membership) storedConfig() configuration {
-	stores := m.node.replica.Stores
+func (m *Manager) storedConfig() configuration {
+	stores := m.node.Stores
 	var snapshot raft.SnapshotMeta
 	if kept, err := stores.Snapshots.List(); err == nil && len(kept) > 0 {
 		snapshot = *kept[0]
@@ -239,18 +281,18 @@ func (m *membership) storedConfig() configuration {
 }
 
 // isOnlyVoter reports whether this node's data directory shows that no other node has a vote.
-func (m *membership) isOnlyVoter() bool {
+func (m *Manager) isOnlyVoter() bool {
 	voters := replica.VotersOf(m.storedConfig().servers)
-	return len(voters) == 1 && voters[0].ID == m.node.replica.RaftID() && !m.lacksEarlierMove()
+	return len(voters) == 1 && voters[0].ID == m.node.RaftID() && !m.lacksEarlierMove()
 }
 
-// handleRefusal stops this node if a member refuses it as removed or stale, or if a later life of
+// HandleRefusal stops this node if a member refuses it as removed or stale, or if a later life of
 // the cluster runs at a member's address.
-func (m *membership) handleRefusal(refused *transport.RefusedError) {
-	me := m.node.replica.Identity()
+func (m *Manager) HandleRefusal(refused *transport.RefusedError) {
+	me := m.node.Identity()
 	// A restored node that is not running has stopped itself, or may still do so.
 	if h := refused.From; isOtherLife(me, h) && h.Running && isAddressOf(refused.Address, h.Address) {
-		willYield := h.Alone && !m.node.hello().NoQuorum
+		willYield := h.Alone && !m.cfg.Hello().NoQuorum
 		if m.compareLife(h) > 0 && !willYield {
 			m.isGivingWay.Store(true)
 			m.stopInConflict(m.describeOtherLife(h))
@@ -273,82 +315,60 @@ func (m *membership) handleRefusal(refused *transport.RefusedError) {
 	}
 }
 
-func (m *membership) stopRemoved(index uint64) {
-	if m.node.replica.Identity().RemovedAt == 0 {
-		m.stop(func(id *Identity) { id.RemovedAt = index }, &RemovedError{m.node.cfg.ID, index})
+func (m *Manager) stopRemoved(index uint64) {
+	if m.node.Identity().RemovedAt == 0 {
+		m.stop(func(id *disk.Identity) { id.RemovedAt = index }, m.cfg.RemovedError(m.node.ID, index))
 	}
 }
 
 // stopStale stops this node permanently, because another copy of its directory is the member.
-func (m *membership) stopStale(memberAt string) {
-	m.stop(func(id *Identity) { id.SupersededBy = memberAt }, &StaleError{m.node.cfg.ID, memberAt})
+func (m *Manager) stopStale(memberAt string) {
+	m.stop(func(id *disk.Identity) { id.SupersededBy = memberAt }, m.cfg.StaleError(m.node.ID, memberAt))
 }
 
 // stop saves the reason why this node must not run, and stops the node even if the save fails.
-func (m *membership) stop(record func(*Identity), reason error) {
+func (m *Manager) stop(record func(*disk.Identity), reason error) {
 	if m.node.Err() != nil {
 		return
 	}
-	if err := m.node.replica.UpdateIdentity(record); err != nil {
-		m.node.log.Error("cannot save why this node stops", "error", err)
+	if err := m.node.UpdateIdentity(record); err != nil {
+		m.node.Log.Error("cannot save why this node stops", "error", err)
 	}
-	m.node.replica.Fail(reason)
-}
-
-// RemovedError reports that the node is no longer a member of its cluster, and never will be
-// again with this data directory.
-type RemovedError struct {
-	ID    string
-	Index uint64 // index of the first configuration without the node, as far as the node knows
-}
-
-func (e *RemovedError) Error() string {
-	return fmt.Sprintf("%s was removed at index %d; to join again, start it with an empty data directory", e.ID, e.Index)
-}
-
-// StaleError reports that another copy of the node's data directory has become the member. This
-// copy lacks the writes that the other copy has acknowledged since, so it can never be used again.
-type StaleError struct {
-	ID      string
-	Address string // where the other copy ran
-}
-
-func (e *StaleError) Error() string {
-	return fmt.Sprintf("this data directory is a stale copy: %s has continued at %s on another copy; delete this directory", e.ID, e.Address)
+	m.node.Fail(reason)
 }
 
 func hasJoined(id raft.ServerID) bool { return strings.Contains(string(id), replica.IncarnationMark) }
 
-// addressee returns the description of a member that is sent when dialing it. A node that does not
+// Addressee returns the description of a member that is sent when dialing it. A node that does not
 // match the description refuses the connection. This includes a node that runs on a copy of the
 // member's directory at another address.
-func (m *membership) addressee(id raft.ServerID, address string) transport.Member {
+func (m *Manager) Addressee(id raft.ServerID, address string) transport.Member {
 	name, incarnation, joined := strings.Cut(string(id), replica.IncarnationMark)
 	if !joined {
-		incarnation = m.node.replica.Identity().Founders[name]
+		incarnation = m.node.Identity().Founders[name]
 	}
 	return transport.Member{ID: name, Incarnation: incarnation, Address: address}
 }
 
 var errGivingWay = errors.New("the node is stopping, because it has found a later life of the cluster")
 
-// dialRaft opens a Raft connection to a member.
-func (m *membership) dialRaft(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error) {
+// DialRaft opens a Raft connection to a member.
+func (m *Manager) DialRaft(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error) {
 	if m.isGivingWay.Load() {
 		return nil, errGivingWay
 	}
-	return m.node.replica.Transport.DialRaft(ctx, m.addressee(member, string(address)), string(address))
+	return m.node.Transport.DialRaft(ctx, m.Addressee(member, string(address)), string(address))
 }
 
 // matches reports whether the node that sent h has the node ID and the incarnation of a member.
-func (m *membership) matches(id raft.ServerID, h transport.Hello) bool {
-	member := m.addressee(id, "")
+func (m *Manager) matches(id raft.ServerID, h transport.Hello) bool {
+	member := m.Addressee(id, "")
 	return h.ID == member.ID && (h.Incarnation == member.Incarnation || member.Incarnation == "")
 }
 
 // memberSince returns the index of a configuration in which the node was a member, or 0 if it is
 // not a member yet.
-func memberSince(id Identity) uint64 {
+func memberSince(id disk.Identity) uint64 {
 	if id.JoinedAt == 0 && id.Formed {
 		return 1 // The first entry of every log lists the initial members.
 	}

@@ -1,4 +1,4 @@
-package cluster
+package membership
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"leasehold/cluster/internal/replica"
 	"leasehold/transport"
 )
 
@@ -39,9 +40,9 @@ func splitIP(address string) (ip netip.Addr, port string) {
 
 // checkResponder returns an error if a response from an address may come from a stranger. Such a
 // response counts as silence.
-func (m *membership) checkResponder(address string, h transport.Hello) error {
-	cfg := &m.node.cfg
-	if isAddressOf(address, h.Address) || h.Listed[h.ID] == address || shareFounder(m.node.replica.Identity().Founders, h.Founders) {
+func (m *Manager) checkResponder(address string, h transport.Hello) error {
+	cfg := &m.cfg
+	if isAddressOf(address, h.Address) || h.Listed[h.ID] == address || shareFounder(m.node.Identity().Founders, h.Founders) {
 		return nil
 	}
 	if life := m.listedLife.Load(); life != nil && shareFounder(*life, h.Founders) {
@@ -49,7 +50,7 @@ func (m *membership) checkResponder(address string, h transport.Hello) error {
 	}
 	// An address in --join may be a name for all nodes, or a load balancer. Only a --cluster list that
 	// names other nodes can show that the cluster behind such an address is the wrong one.
-	knows := func(p Peer) bool { return p.Address == h.Address || p.Address == h.Listed[p.ID] }
+	knows := func(p replica.Peer) bool { return p.Address == h.Address || p.Address == h.Listed[p.ID] }
 	if slices.Contains(cfg.Join, address) && (h.Founders == nil || len(cfg.Founders) < 2 || slices.ContainsFunc(cfg.Founders, knows)) {
 		return nil
 	}
@@ -58,10 +59,10 @@ func (m *membership) checkResponder(address string, h transport.Hello) error {
 
 // noteListedLife lets a --cluster list use other names than the members advertise. If two of its
 // addresses lead to nodes with the listed IDs that belong together, they count as this cluster.
-func (m *membership) noteListedLife(responses []probeResponse) {
+func (m *Manager) noteListedLife(responses []probeResponse) {
 	var listed []transport.Hello
 	for _, r := range responses {
-		if !slices.Contains(m.node.cfg.Founders, Peer{r.hello.ID, r.address}) {
+		if !slices.Contains(m.cfg.Founders, replica.Peer{ID: r.hello.ID, Address: r.address}) {
 			continue
 		}
 		agrees := func(h transport.Hello) bool { return h.ID != r.hello.ID && shareFounder(h.Founders, r.hello.Founders) }

@@ -1,4 +1,4 @@
-package cluster
+package membership
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/disk"
 	"leasehold/cluster/internal/replica"
 	"leasehold/transport"
 )
@@ -25,7 +26,7 @@ import (
 //	   │                                         └─ later, promotes it to voter (promote.go)
 //
 // A retry is harmless, because the incarnation shows that it comes from the same node. This file
-// contains the joining node's side, and admission.go contains the cluster's side.
+// contains the joining node's side, and applicants.go contains the cluster's side.
 //
 // # How a member moves
 //
@@ -57,39 +58,39 @@ const (
 
 // join makes one attempt to become a member. It returns what this node is waiting for, or "" if the
 // node is now a member.
-func (m *membership) join(ctx context.Context, addresses []string) (waiting string, err error) {
+func (m *Manager) join(ctx context.Context, addresses []string) (waiting string, err error) {
 	admitted, waiting, err := m.requestAdmission(ctx, addresses)
 	if admitted == nil {
 		return waiting, err
 	}
-	if me := m.node.replica.Identity(); admitted.by.Founders[me.ID] == me.Incarnation {
+	if me := m.node.Identity(); admitted.by.Founders[me.ID] == me.Incarnation {
 		return "", m.bootstrapLate(admitted.by)
 	}
-	return "", m.node.replica.UpdateIdentity(func(id *Identity) {
+	return "", m.node.UpdateIdentity(func(id *disk.Identity) {
 		id.JoinedAt, id.AddressSince, id.Claimants = admitted.index, admitted.index, nil
 		id.Founders, id.FoundersAt, id.ClusterID = admitted.by.Founders, admitted.by.Listed, admitted.by.ClusterID
 	})
 }
 
 // mustMove reports whether this node has to call move before Raft starts.
-func (m *membership) mustMove() bool {
-	return m.node.replica.Identity().Address != m.node.cfg.Address || m.lacksEarlierMove()
+func (m *Manager) mustMove() bool {
+	return m.node.Identity().Address != m.node.Address || m.lacksEarlierMove()
 }
 
 // lacksEarlierMove reports whether an earlier version has moved this node, and the node has not
 // received the log up to that move yet. Such a move kept the incarnation, so the cluster may rely on
 // entries that only the original directory has acknowledged. The node must not vote without them,
 // so it moves again, as a new member.
-func (m *membership) lacksEarlierMove() bool {
-	n, id := m.node, m.node.replica.Identity()
-	if id.MoveTerm == 0 || n.replica.SnapshotIndex() >= id.AddressSince {
+func (m *Manager) lacksEarlierMove() bool {
+	n, id := m.node, m.node.Identity()
+	if id.MoveTerm == 0 || n.SnapshotIndex() >= id.AddressSince {
 		return false
 	}
 	// The leader of MoveTerm had the move, so any of its entries from AddressSince on proves that this
 	// log has the move too (Log Matching). An entry of another term may still be overwritten.
 	var e raft.Log
 	for i := id.AddressSince; e.Term < id.MoveTerm; i++ {
-		if n.replica.Stores.Log.GetLog(i, &e) != nil {
+		if n.Stores.Log.GetLog(i, &e) != nil {
 			return true
 		}
 	}
@@ -97,15 +98,15 @@ func (m *membership) lacksEarlierMove() bool {
 }
 
 // move blocks until this node is a member at its new address.
-func (m *membership) move(ctx context.Context) error {
-	n, old := m.node, m.node.replica.Identity()
+func (m *Manager) move(ctx context.Context) error {
+	n, old := m.node, m.node.Identity()
 	onlyVoter, addresses, next := m.isOnlyVoter(), m.knownAddresses(), replica.RandomID()
 	if !onlyVoter {
 		m.nextIncarnation.Store(&next)
 	}
 	save := func(incarnation string, joinedAt, addressSince uint64) error {
-		return n.replica.UpdateIdentity(func(id *Identity) {
-			id.Address, id.Incarnation, id.JoinedAt, id.AddressSince = n.cfg.Address, incarnation, joinedAt, addressSince
+		return n.UpdateIdentity(func(id *disk.Identity) {
+			id.Address, id.Incarnation, id.JoinedAt, id.AddressSince = n.Address, incarnation, joinedAt, addressSince
 			id.MoveTerm, id.RequestedAddresses = 0, nil
 		})
 	}
@@ -116,7 +117,7 @@ func (m *membership) move(ctx context.Context) error {
 			return n.Err()
 		}
 		if onlyVoter {
-			return save(old.Incarnation, old.JoinedAt, 0) // planAutomaticChange updates the configuration.
+			return save(old.Incarnation, old.JoinedAt, 0) // PlanAutomaticChange updates the configuration.
 		}
 		admitted, waiting, err := m.requestAdmission(ctx, addresses)
 		if err != nil {
@@ -126,11 +127,11 @@ func (m *membership) move(ctx context.Context) error {
 			return save(next, admitted.index, admitted.index)
 		}
 		advice := fmt.Sprintf("restart it with --address %s; if all nodes have moved permanently, restore the cluster from the most up-to-date data directory (see leasehold snapshot --help)", old.Address)
-		if old.Address == n.cfg.Address { // See lacksEarlierMove.
+		if old.Address == n.Address { // See lacksEarlierMove.
 			advice = "let it catch up with the version that began the move"
 		}
-		n.replica.SetWaiting(fmt.Sprintf("%s has moved to %s, and is waiting for a leader to accept the move: %s. If the other nodes cannot elect a leader without this node, %s",
-			n.cfg.ID, n.cfg.Address, waiting, advice))
+		n.SetWaiting(fmt.Sprintf("%s has moved to %s, and is waiting for a leader to accept the move: %s. If the other nodes cannot elect a leader without this node, %s",
+			n.ID, n.Address, waiting, advice))
 		if err := replica.Sleep(ctx, formationRetry); err != nil {
 			return err
 		}
@@ -147,7 +148,7 @@ type admission struct {
 // requestAdmission sends a join request to each address in turn, and follows redirects. If no
 // member admits this node, it returns what the node is waiting for, or the error that has stopped
 // the node.
-func (m *membership) requestAdmission(ctx context.Context, addresses []string) (_ *admission, waiting string, _ error) {
+func (m *Manager) requestAdmission(ctx context.Context, addresses []string) (_ *admission, waiting string, _ error) {
 	// A join request may take a long time, so first find out with concurrent probes which addresses
 	// respond.
 	var todo []string
@@ -158,7 +159,7 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 			waiting = cmp.Or(waiting, r.unreachable())
 		}
 	}
-	asked := map[string]bool{m.node.cfg.Address: true}
+	asked := map[string]bool{m.node.Address: true}
 	for len(todo) > 0 {
 		address := todo[0]
 		todo = todo[1:]
@@ -168,7 +169,7 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 		asked[address] = true
 		response, from, err := m.sendJoin(ctx, address)
 		if refused, ok := errors.AsType[*transport.RefusedError](err); ok {
-			if m.handleRefusal(refused); m.node.Err() != nil {
+			if m.HandleRefusal(refused); m.node.Err() != nil {
 				return nil, "", m.node.Err()
 			}
 			if isFirstRelease(refused.From) {
@@ -195,13 +196,13 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 
 // sendJoin sends one join request. It probes first, because a redirect may name a leader that has
 // just become unreachable, and a probe times out sooner.
-func (m *membership) sendJoin(ctx context.Context, address string) (transport.Admission, transport.Hello, error) {
+func (m *Manager) sendJoin(ctx context.Context, address string) (transport.Admission, transport.Hello, error) {
 	if _, err := m.probe(ctx, address); err != nil {
 		return transport.Admission{}, transport.Hello{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	response, from, err := m.node.replica.Transport.Join(ctx, address)
+	response, from, err := m.node.Transport.Join(ctx, address)
 	if err == nil { // The address may lead to another node than it did for the probe.
 		err = m.checkResponder(address, from)
 	}
@@ -209,13 +210,13 @@ func (m *membership) sendJoin(ctx context.Context, address string) (transport.Ad
 }
 
 // knownAddresses returns the addresses of all nodes that may be members.
-func (m *membership) knownAddresses() []string {
+func (m *Manager) knownAddresses() []string {
 	var all []string
 	for _, s := range m.storedConfig().servers {
 		all = append(all, string(s.Address))
 	}
 	all = append(all, m.configuredAddresses()...)
-	for _, p := range peersOf(m.node.replica.Identity().FoundersAt) {
+	for _, p := range peersOf(m.node.Identity().FoundersAt) {
 		all = append(all, p.Address)
 	}
 	return all

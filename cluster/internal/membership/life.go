@@ -1,4 +1,4 @@
-package cluster
+package membership
 
 import (
 	"cmp"
@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"leasehold/cluster/disk"
+	"leasehold/cluster/internal/replica"
 	"leasehold/transport"
 )
 
@@ -45,26 +47,15 @@ import (
 // a supervisor would restart the node until the other nodes happen to be silent. Nodes that cannot
 // reach each other detect nothing.
 
-// ConflictError reports that the node has found other nodes that could grant the same leases. The
-// node refuses to start until [Folder.ClearConflict] is called on its data directory.
-type ConflictError struct {
-	ID     string
-	Detail string // what the node has found, and how to resolve the conflict
-}
-
-func (e *ConflictError) Error() string {
-	return fmt.Sprintf(`%s; %s stays down on this data directory until you run "leasehold clear-conflict --data DIR"`, e.Detail, e.ID)
-}
-
 // stopInConflict saves a conflict and stops this node. It returns the error that stopped the node.
-func (m *membership) stopInConflict(detail string) error {
-	m.stop(func(id *Identity) { id.Conflict = detail }, &ConflictError{m.node.cfg.ID, detail})
+func (m *Manager) stopInConflict(detail string) error {
+	m.stop(func(id *disk.Identity) { id.Conflict = detail }, m.cfg.ConflictError(m.node.ID, detail))
 	return m.node.Err()
 }
 
-// lifeID returns the ID that all nodes of one life share, or "" if the node has no cluster yet. A
+// LifeID returns the ID that all nodes of one life share, or "" if the node has no cluster yet. A
 // life with several initial members did not begin with a restore, so the cluster ID names it.
-func lifeID(founders map[string]string, clusterID string) string {
+func LifeID(founders map[string]string, clusterID string) string {
 	if len(founders) == 1 && clusterID != "" {
 		for _, incarnation := range founders {
 			return incarnation
@@ -84,17 +75,17 @@ func shareFounder(a, b map[string]string) bool {
 }
 
 // isOtherLife reports whether a node belongs to another life of this node's cluster.
-func isOtherLife(me Identity, h transport.Hello) bool {
+func isOtherLife(me disk.Identity, h transport.Hello) bool {
 	return me.ClusterID != "" && h.ClusterID == me.ClusterID && h.Founders != nil && !shareFounder(me.Founders, h.Founders)
 }
 
 // compareLife returns a negative number if the node that sent h belongs to an earlier life than
 // this node, a positive number for a later life, and 0 if the order is unknown. A restore continues
-// above all indexes of the earlier lives (backup.go), so any two indexes give the order. AddressSince
-// is preferred because it does not grow, so both nodes reach the same result.
-func (m *membership) compareLife(h transport.Hello) int {
-	last, _ := m.node.replica.Stores.Log.LastIndex()
-	mine := cmp.Or(m.node.replica.Identity().AddressSince, last, m.node.replica.SnapshotIndex())
+// above all indexes of the earlier lives (cluster/backup.go), so any two indexes give the order.
+// AddressSince is preferred because it does not grow, so both nodes reach the same result.
+func (m *Manager) compareLife(h transport.Hello) int {
+	last, _ := m.node.Stores.Log.LastIndex()
+	mine := cmp.Or(m.node.Identity().AddressSince, last, m.node.SnapshotIndex())
 	theirs := cmp.Or(h.AddressSince, h.LastIndex)
 	if mine == 0 || theirs == 0 {
 		return 0
@@ -105,19 +96,19 @@ func (m *membership) compareLife(h transport.Hello) int {
 // willGiveWay reports whether the node that sent h belongs to an earlier life that cannot serve now,
 // and will not serve while this node runs. That life needs more nodes for a quorum. Each of them
 // probes the addresses of its initial members when it starts, and stops if it finds this node there.
-func (m *membership) willGiveWay(h transport.Hello) bool {
-	knowsThisNode := slices.Contains(slices.Collect(maps.Values(h.Listed)), m.node.cfg.Address)
+func (m *Manager) willGiveWay(h transport.Hello) bool {
+	knowsThisNode := slices.Contains(slices.Collect(maps.Values(h.Listed)), m.node.Address)
 	return m.compareLife(h) < 0 && (h.NoQuorum || !h.Running) && knowsThisNode
 }
 
 // checkNoConflict stops a starting member if it finds a conflict.
-func (m *membership) checkNoConflict(ctx context.Context) error {
-	n, me := m.node, m.node.replica.Identity()
-	last, err := n.replica.Stores.Log.LastIndex()
+func (m *Manager) checkNoConflict(ctx context.Context) error {
+	n, me := m.node, m.node.Identity()
+	last, err := n.Stores.Log.LastIndex()
 	if err != nil {
 		return err
 	}
-	justRestored := m.isSoleFounder() && last == 0 && n.replica.SnapshotIndex() <= me.AddressSince
+	justRestored := m.isSoleFounder() && last == 0 && n.SnapshotIndex() <= me.AddressSince
 	m.isUnprovenRestore.Store(justRestored)
 	defer m.isUnprovenRestore.Store(false)
 	addresses := m.configuredAddresses()
@@ -137,10 +128,10 @@ func (m *membership) checkNoConflict(ctx context.Context) error {
 		case isOtherLife(me, h) && !m.willGiveWay(h):
 			return m.stopInConflict(m.describeOtherLife(h))
 		case isOtherLife(me, h):
-			n.log.Warn("a node from before the restore is running; stop it and empty its data directory", "node", h.ID, "address", h.Address)
+			n.Log.Warn("a node from before the restore is running; stop it and empty its data directory", "node", h.ID, "address", h.Address)
 		case slices.Contains(me.Claimants, r.address) && h.Formed && h.Founders != nil && !shareFounder(me.Founders, h.Founders):
 			return m.stopInConflict(describeSecondCluster(me, h))
-		case slices.Contains(n.cfg.Founders, Peer{h.ID, r.address}) && isOtherCluster(me, h) && !foundOwnLife:
+		case slices.Contains(m.cfg.Founders, replica.Peer{ID: h.ID, Address: r.address}) && isOtherCluster(me, h) && !foundOwnLife:
 			return m.stopInConflict(fmt.Sprintf("%s at %s belongs to cluster %s, but this node's data belongs to cluster %s. Correct --data or --cluster, or stop the obsolete cluster",
 				h.ID, r.address, h.ClusterID, me.ClusterID))
 		}
@@ -149,34 +140,34 @@ func (m *membership) checkNoConflict(ctx context.Context) error {
 	// AddressSince is 1 in a life that did not begin with a restore, unless the node has moved or joined.
 	if justRestored || me.AddressSince > 1 && len(m.storedConfig().servers) == 1 {
 		select {
-		case <-n.replica.Failed():
+		case <-n.Failed():
 		case <-time.After(listenFor):
 		}
 	}
 	return n.Err()
 }
 
-func isOtherCluster(me Identity, h transport.Hello) bool {
+func isOtherCluster(me disk.Identity, h transport.Hello) bool {
 	return me.ClusterID != "" && h.ClusterID != "" && h.ClusterID != me.ClusterID
 }
 
 // isSoleFounder reports whether this node is the sole initial member of its cluster.
-func (m *membership) isSoleFounder() bool {
-	me := m.node.replica.Identity()
+func (m *Manager) isSoleFounder() bool {
+	me := m.node.Identity()
 	return len(me.Founders) == 1 && me.Founders[me.ID] == me.Incarnation
 }
 
 // formedWithout reports whether the node that sent h belongs to a cluster whose initial members do
 // not include this node with its present data directory.
-func formedWithout(me Identity, h transport.Hello) bool {
+func formedWithout(me disk.Identity, h transport.Hello) bool {
 	return h.Founders != nil && h.Founders[me.ID] != me.Incarnation
 }
 
 // noteClaim examines the hello of a connecting node, before this node responds. It forwards a claim
 // from another cluster to m.claims. It drops the claim instead of blocking, because the other node
 // repeats its probe.
-func (m *membership) noteClaim(from transport.Hello) {
-	me, address := m.node.replica.Identity(), m.node.cfg.Address
+func (m *Manager) noteClaim(from transport.Hello) {
+	me, address := m.node.Identity(), m.node.Address
 	if !from.Running || !formedWithout(me, from) || checkApplicant(from) != nil {
 		return
 	}
@@ -185,7 +176,7 @@ func (m *membership) noteClaim(from transport.Hello) {
 		to.ID = me.ID
 	}
 	isClaim := isAddressOf(to.Address, address) || to.Address == "" && to.ID == me.ID
-	isForming := me.Founders == nil && m.node.cfg.isFounder()
+	isForming := me.Founders == nil && m.isFounder()
 	switch {
 	case isOtherLife(me, from):
 		m.yielding <- struct{}{}
@@ -213,29 +204,29 @@ func (m *membership) noteClaim(from transport.Hello) {
 // quorum. The caller holds m.yielding until this node has stopped.
 //
 // Exactly one life must stop. A claimant with a quorum waits for the only member to stop, but a claimant
-// without a quorum stops itself (handleRefusal). Its peers may still count it for a moment, so their
+// without a quorum stops itself (HandleRefusal). Its peers may still count it for a moment, so their
 // claims are ignored until they have noticed. Versions without a level do not report their quorum.
-func (m *membership) yieldsTo(claimant transport.Hello) bool {
-	if claimant.NoQuorum && m.node.replica.Started() && m.compareLife(claimant) < 0 {
-		m.yieldAfter = time.Now().Add(m.node.cfg.FailoverBound())
+func (m *Manager) yieldsTo(claimant transport.Hello) bool {
+	if claimant.NoQuorum && m.node.Started() && m.compareLife(claimant) < 0 {
+		m.yieldAfter = time.Now().Add(m.cfg.FailoverBound)
 	}
 	if claimant.Level == 0 || claimant.NoQuorum || time.Now().Before(m.yieldAfter) {
 		return false
 	}
-	if m.node.replica.Started() {
-		return len(m.node.replica.Servers()) == 1
+	if m.node.Started() {
+		return len(m.node.Servers()) == 1
 	}
 	return len(m.storedConfig().servers) == 1
 }
 
 // handleClaim stops this node if the claim shows that this node has formed a second cluster as its
 // sole initial member.
-func (m *membership) handleClaim(from transport.Hello) {
+func (m *Manager) handleClaim(from transport.Hello) {
 	// Check isSoleFounder again, because this node may have joined the claimant's cluster since the
 	// claim arrived.
-	if me := m.node.replica.Identity(); m.isSoleFounder() {
+	if me := m.node.Identity(); m.isSoleFounder() {
 		detail := describeSecondCluster(me, from)
-		m.stop(func(id *Identity) { id.Conflict, id.Claimants = detail, appendRecent(id.Claimants, from.Address) }, &ConflictError{me.ID, detail})
+		m.stop(func(id *disk.Identity) { id.Conflict, id.Claimants = detail, appendRecent(id.Claimants, from.Address) }, m.cfg.ConflictError(me.ID, detail))
 	}
 }
 
@@ -248,7 +239,7 @@ func appendRecent(list []string, address string) []string {
 	return append(slices.Clone(list[max(len(list)-7, 0):]), address)
 }
 
-func (m *membership) describeOtherLife(h transport.Hello) string {
+func (m *Manager) describeOtherLife(h transport.Hello) string {
 	advice := "Stop all nodes of that life, or start this node on an empty data directory with --join"
 	if m.compareLife(h) > 0 {
 		advice = "That life comes from a later restore, so start this node on an empty data directory with --join, unless the restore was a mistake"
@@ -256,7 +247,7 @@ func (m *membership) describeOtherLife(h transport.Hello) string {
 	return fmt.Sprintf("%s at %s belongs to another life of this cluster, and both lives would grant the same leases. %s", h.ID, h.Address, advice)
 }
 
-func describeSecondCluster(me Identity, h transport.Hello) string {
+func describeSecondCluster(me disk.Identity, h transport.Hello) string {
 	return fmt.Sprintf("%s has formed a second cluster: %s at %s belongs to an earlier cluster that expects %[1]s at this address. "+
 		"Start this node on an empty data directory with --join %[3]s instead of --cluster, or stop the earlier cluster if it is obsolete",
 		me.ID, h.ID, h.Address)

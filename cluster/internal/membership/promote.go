@@ -1,8 +1,8 @@
-package cluster
+package membership
 
 import (
 	"cmp"
-	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -26,37 +26,21 @@ import (
 // The cluster never removes a silent voter by itself, because only an operator knows whether the
 // voter is lost permanently.
 const (
-	maxVoters      = 5
-	promotionCheck = 500 * time.Millisecond
+	maxVoters = 5
 	// readyAfter is how long a nonvoter must have kept up with the committed log.
 	readyAfter = 3 * time.Second
 )
 
-// lead makes the automatic membership changes, such as promotions, until the leadership ends.
-func (m *membership) lead(ctx context.Context) {
-	for replica.Sleep(ctx, promotionCheck) == nil {
-		if c, _ := m.planAutomaticChange(m.node.replica.Servers()); c == nil {
-			continue
-		}
-		attempt, cancel := context.WithTimeout(ctx, 2*changeTimeout)
-		_, err := m.change(attempt, m.planAutomaticChange)
-		cancel()
-		if err != nil && ctx.Err() == nil {
-			m.node.log.Warn("cannot change the membership; retrying", "error", err)
-		}
-	}
-}
-
-// planAutomaticChange returns the next automatic membership change, or nil if none is needed.
-func (m *membership) planAutomaticChange(servers []raft.Server) (*memberChange, error) {
+// PlanAutomaticChange returns the next automatic membership change, or nil if none is needed.
+func (m *Manager) PlanAutomaticChange(servers []raft.Server) (*Change, error) {
 	n, voters := m.node, replica.VotersOf(servers)
 	// A sole voter has no other voter that could accept its move, so it starts Raft first and then
 	// commits the move itself.
-	if len(voters) == 1 && voters[0].ID == n.replica.RaftID() && string(voters[0].Address) != n.cfg.Address {
-		return planMove(servers, voters[0], n.cfg.Address), nil
+	if len(voters) == 1 && voters[0].ID == n.RaftID() && string(voters[0].Address) != n.Address {
+		return planMove(servers, voters[0], n.Address), nil
 	}
 	ready := slices.DeleteFunc(replica.Without(servers, voters), func(s raft.Server) bool { return !m.isReady(s, len(voters)) })
-	behind := func(s raft.Server) uint64 { return n.peers.behind(replica.NodeID(s.ID)) }
+	behind := func(s raft.Server) uint64 { return m.cfg.Contact(replica.NodeID(s.ID)).Behind }
 	slices.SortStableFunc(ready, func(a, b raft.Server) int { return cmp.Compare(behind(a), behind(b)) })
 	wanted := 1 + len(voters)%2
 	if len(ready) < wanted || len(voters)+wanted > maxVoters {
@@ -64,12 +48,12 @@ func (m *membership) planAutomaticChange(servers []raft.Server) (*memberChange, 
 	}
 	voter := ready[0]
 	voter.Suffrage = raft.Voter
-	return &memberChange{member: voter, needs: ready[:wanted]}, nil
+	return &Change{Member: voter, Needs: ready[:wanted]}, nil
 }
 
 // isReady reports whether a nonvoter can be added to that many voters.
-func (m *membership) isReady(s raft.Server, voters int) bool {
-	c := m.node.peers.contact(replica.NodeID(s.ID))
+func (m *Manager) isReady(s raft.Server, voters int) bool {
+	c := m.cfg.Contact(replica.NodeID(s.ID))
 	if !c.IsReachable() || !m.matches(s.ID, c.Hello) || !c.Hello.Formed {
 		return false
 	}
@@ -77,18 +61,46 @@ func (m *membership) isReady(s raft.Server, voters int) bool {
 	return hasKeptUp || voters%2 == 0 && c.WorkTime() < replica.SlowVoter
 }
 
-// awaitsVote reports whether this node is a nonvoter whose promotion is due, and would let the cluster
+// AwaitsVote reports whether this node is a nonvoter whose promotion is due, and would let the cluster
 // tolerate the failure that an operator expects it to tolerate.
-func (m *membership) awaitsVote() bool {
-	servers, me := m.node.replica.Servers(), m.node.replica.RaftID()
+func (m *Manager) AwaitsVote() bool {
+	servers, me := m.node.Servers(), m.node.RaftID()
 	voters := replica.VotersOf(servers)
 	if slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == me }) {
 		return false
 	}
 	if len(voters) == 1 {
 		return slices.ContainsFunc(replica.Without(servers, voters), func(s raft.Server) bool {
-			return s.ID != me && m.node.peers.responds(replica.NodeID(s.ID))
+			return s.ID != me && m.cfg.Responds(replica.NodeID(s.ID))
 		})
 	}
 	return len(voters)%2 == 0 && len(voters) < maxVoters
+}
+
+// planMove returns the change that gives the only voter another address. If a nonvoter has that
+// address, the change removes the nonvoter instead, and the move comes next.
+func planMove(servers []raft.Server, member raft.Server, address string) *Change {
+	for _, other := range servers {
+		if string(other.Address) == address && other.Suffrage != raft.Voter {
+			return &Change{Member: other, Remove: true}
+		}
+	}
+	member.Address = raft.ServerAddress(address)
+	return &Change{Member: member}
+}
+
+// WhyNotVoter explains, from the leader's point of view, why a nonvoter has not been promoted.
+func (m *Manager) WhyNotVoter(s raft.Server) string {
+	n, id := m.node, replica.NodeID(s.ID)
+	behind := m.cfg.Contact(id).Behind
+	next, _ := m.PlanAutomaticChange(n.Servers())
+	switch {
+	case !m.cfg.Responds(id):
+		return "does not respond"
+	case behind > 0:
+		return fmt.Sprintf("is catching up, %d entries behind", behind)
+	case !m.isReady(s, len(replica.VotersOf(n.Servers()))), next != nil && slices.Contains(next.Needs, s):
+		return "has caught up, and becomes a voter in a moment if one is needed"
+	}
+	return "spare: replaces the next voter that is removed"
 }

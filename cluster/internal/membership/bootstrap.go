@@ -1,4 +1,4 @@
-package cluster
+package membership
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/disk"
 	"leasehold/cluster/internal/replica"
 	"leasehold/transport"
 )
@@ -49,17 +50,24 @@ const (
 	listenFor = replica.ReachableFor
 )
 
-func errNoFounders(id string) error {
+// NoFoundersError returns the error for a node that has no data, no initial members and no address to
+// join.
+func NoFoundersError(id string) error {
 	return fmt.Errorf("node %s has no data yet: for its first start, pass the cluster's initial members (--cluster) or the address of a member (--join)", id)
 }
 
+// isFounder reports whether this node is an initial member, and so may form a cluster.
+func (m *Manager) isFounder() bool {
+	return slices.ContainsFunc(m.cfg.Founders, func(p replica.Peer) bool { return p.ID == m.node.ID })
+}
+
 // formOrJoin forms the cluster with the other initial members, or joins a cluster that exists.
-func (m *membership) formOrJoin(ctx context.Context) error {
-	if id := m.node.replica.Identity(); id.Founders != nil { // An earlier process crashed in step 3.
+func (m *Manager) formOrJoin(ctx context.Context) error {
+	if id := m.node.Identity(); id.Founders != nil { // An earlier process crashed in step 3.
 		return m.bootstrap(id.Founders, id.FoundersAt)
 	}
 	pause := time.Duration(0)
-	if m.node.cfg.isFounder() {
+	if m.isFounder() {
 		pause = listenFor
 	}
 	for {
@@ -68,7 +76,7 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 		case from := <-m.claims:
 			m.mayForm.Store(false)
 			// The claimant is saved, so that this node still knows about its cluster after a restart.
-			if err := m.node.replica.UpdateIdentity(func(id *Identity) { id.Claimants = appendRecent(id.Claimants, from.Address) }); err != nil {
+			if err := m.node.UpdateIdentity(func(id *disk.Identity) { id.Claimants = appendRecent(id.Claimants, from.Address) }); err != nil {
 				return err
 			}
 			// The next attempt also probes the sender of the claim (life.go). Wait first, so that
@@ -83,7 +91,7 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 		if waiting == "" || err != nil {
 			return err
 		}
-		m.node.replica.SetWaiting(waiting)
+		m.node.SetWaiting(waiting)
 		pause = formationRetry
 	}
 }
@@ -91,8 +99,8 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 // tryFormOrJoin makes one attempt. It returns what this node is waiting for, or "" if the node is
 // now a member. If the previous round of probes found all initial members, seen holds their
 // incarnations.
-func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) (waiting string, err error) {
-	n, me := m.node, m.node.replica.Identity()
+func (m *Manager) tryFormOrJoin(ctx context.Context, seen map[string]string) (waiting string, err error) {
+	me := m.node.Identity()
 	responses := m.probeAll(ctx, m.configuredAddresses())
 	m.noteListedLife(responses)
 	var members []string // addresses
@@ -112,10 +120,10 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 	if len(members) > 0 {
 		return m.join(ctx, members)
 	}
-	if len(n.cfg.Founders) == 0 {
+	if len(m.cfg.Founders) == 0 {
 		return noMemberIn(responses), nil
 	}
-	if !n.cfg.isFounder() {
+	if !m.isFounder() {
 		return fmt.Sprintf("%s is not in the --cluster list, so it can only join: %s", me.ID, noMemberIn(responses)), nil
 	}
 	if i := slices.IndexFunc(responses, isSilentClaimant); i >= 0 {
@@ -127,7 +135,7 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 			stray.from.ID, stray.from.Address, me.ID, stray.from.To.Address), nil
 	}
 
-	listed := addressesByID(n.cfg.Founders)
+	listed := addressesByID(m.cfg.Founders)
 	founders := map[string]string{me.ID: me.Incarnation}
 	var silent []string
 	problems := make(map[string]string) // by address
@@ -147,7 +155,7 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 		}
 	}
 	var missing, reasons []string
-	for _, p := range n.cfg.Founders {
+	for _, p := range m.cfg.Founders {
 		if founders[p.ID] == "" {
 			missing = append(missing, fmt.Sprintf("%s (%s)", p.ID, p.Address))
 			reasons = append(reasons, p.ID+": "+problems[p.Address])
@@ -180,23 +188,23 @@ func noMemberIn(responses []probeResponse) string {
 
 // bootstrapLate bootstraps this node after the other initial members have already formed a cluster
 // that includes this node.
-func (m *membership) bootstrapLate(member transport.Hello) error {
-	if listed := m.node.cfg.Founders; len(listed) > 0 && !maps.Equal(member.Listed, addressesByID(listed)) {
+func (m *Manager) bootstrapLate(member transport.Hello) error {
+	if listed := m.cfg.Founders; len(listed) > 0 && !maps.Equal(member.Listed, addressesByID(listed)) {
 		return m.errOtherList("the cluster was formed (by "+member.ID+" too)", member.Listed)
 	}
 	return m.bootstrap(member.Founders, member.Listed)
 }
 
-func (m *membership) errOtherList(what string, listed map[string]string) error {
+func (m *Manager) errOtherList(what string, listed map[string]string) error {
 	return fmt.Errorf("%s with a different list of initial members: %s there, %s here",
-		what, formatPeers(peersOf(listed)), formatPeers(m.node.cfg.Founders))
+		what, FormatPeers(peersOf(listed)), FormatPeers(m.cfg.Founders))
 }
 
 // bootstrap saves the incarnations and addresses of the initial members, both by ID, and writes the
 // first Raft configuration.
-func (m *membership) bootstrap(founders, addresses map[string]string) error {
+func (m *Manager) bootstrap(founders, addresses map[string]string) error {
 	n := m.node
-	err := n.replica.UpdateIdentity(func(id *Identity) {
+	err := n.UpdateIdentity(func(id *disk.Identity) {
 		id.Founders, id.FoundersAt, id.Claimants = founders, addresses, nil
 		id.Address, id.AddressSince = addresses[id.ID], 1
 	})
@@ -211,29 +219,29 @@ func (m *membership) bootstrap(founders, addresses map[string]string) error {
 			Suffrage: raft.Voter, ID: raft.ServerID(p.ID), Address: raft.ServerAddress(p.Address),
 		})
 	}
-	err = raft.BootstrapCluster(n.raftConfig(), n.replica.Stores.Log, n.replica.Stores.Stable, n.replica.Stores.Snapshots, n.shim, first)
+	err = raft.BootstrapCluster(m.cfg.RaftConfig(), n.Stores.Log, n.Stores.Stable, n.Stores.Snapshots, n.Shim, first)
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		// BootstrapCluster writes a term and then the configuration, and refuses if there is a term.
 		// An earlier attempt crashed between the two writes.
-		err = n.replica.Stores.Log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(first)})
+		err = n.Stores.Log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(first)})
 	}
 	if err != nil {
 		return fmt.Errorf("save the first configuration: %w", err)
 	}
-	return n.replica.UpdateIdentity(func(id *Identity) { id.Formed = true })
+	return n.UpdateIdentity(func(id *disk.Identity) { id.Formed = true })
 }
 
 // configuredAddresses returns the addresses in --join and --cluster, and the addresses of nodes
 // that have claimed this node as a member of their cluster (life.go).
-func (m *membership) configuredAddresses() []string {
-	all := slices.Concat(m.node.cfg.Join, m.node.replica.Identity().Claimants)
-	for _, p := range sortedPeers(m.node.cfg.Founders) {
+func (m *Manager) configuredAddresses() []string {
+	all := slices.Concat(m.cfg.Join, m.node.Identity().Claimants)
+	for _, p := range sortedPeers(m.cfg.Founders) {
 		all = append(all, p.Address)
 	}
 	return all
 }
 
-func addressesByID(peers []Peer) map[string]string {
+func addressesByID(peers []replica.Peer) map[string]string {
 	addresses := make(map[string]string, len(peers))
 	for _, p := range peers {
 		addresses[p.ID] = p.Address
@@ -242,10 +250,10 @@ func addressesByID(peers []Peer) map[string]string {
 }
 
 // peersOf is the inverse of addressesByID. The result is sorted by ID.
-func peersOf(addresses map[string]string) []Peer {
-	var peers []Peer
+func peersOf(addresses map[string]string) []replica.Peer {
+	var peers []replica.Peer
 	for id, address := range addresses {
-		peers = append(peers, Peer{id, address})
+		peers = append(peers, replica.Peer{ID: id, Address: address})
 	}
 	return sortedPeers(peers)
 }
@@ -274,13 +282,13 @@ func (r probeResponse) unreachable() string {
 
 // probeAll probes each address once, concurrently, and skips this node's own address. A host name
 // in --join may resolve to all nodes, so it yields one response for each of its IP addresses.
-func (m *membership) probeAll(ctx context.Context, addresses []string) []probeResponse {
+func (m *Manager) probeAll(ctx context.Context, addresses []string) []probeResponse {
 	responses := make([][]probeResponse, len(addresses))
 	var probes sync.WaitGroup
 	for i, address := range addresses {
 		switch {
-		case address == m.node.cfg.Address || slices.Contains(addresses[:i], address):
-		case slices.Contains(m.node.cfg.Join, address):
+		case address == m.node.Address || slices.Contains(addresses[:i], address):
+		case slices.Contains(m.cfg.Join, address):
 			probes.Go(func() { responses[i] = m.probeEndpoints(ctx, address) })
 		default:
 			probes.Go(func() { responses[i] = []probeResponse{m.probeEndpoint(ctx, address, "")} })
@@ -291,8 +299,8 @@ func (m *membership) probeAll(ctx context.Context, addresses []string) []probeRe
 }
 
 // probeEndpoints probes all IP addresses of a name concurrently.
-func (m *membership) probeEndpoints(ctx context.Context, address string) []probeResponse {
-	endpoints, err := m.node.replica.Transport.Resolve(ctx, address)
+func (m *Manager) probeEndpoints(ctx context.Context, address string) []probeResponse {
+	endpoints, err := m.node.Transport.Resolve(ctx, address)
 	if err != nil {
 		return []probeResponse{{address: address, err: err}}
 	}
@@ -320,19 +328,19 @@ func (m *membership) probeEndpoints(ctx context.Context, address string) []probe
 }
 
 // probe returns the hello of whichever node listens at an address.
-func (m *membership) probe(ctx context.Context, address string) (transport.Hello, error) {
+func (m *Manager) probe(ctx context.Context, address string) (transport.Hello, error) {
 	r := m.probeEndpoint(ctx, address, "")
 	return r.hello, r.err
 }
 
 // probeEndpoint sends one probe. A refusal counts as a response if it identifies the node.
-func (m *membership) probeEndpoint(ctx context.Context, address, endpoint string) probeResponse {
+func (m *Manager) probeEndpoint(ctx context.Context, address, endpoint string) probeResponse {
 	r := probeResponse{address: address, endpoint: endpoint}
-	probe, err := m.node.replica.Transport.ProbeTarget(ctx, transport.Target{Address: address, Endpoint: endpoint, RoundTrip: replica.ProbeTimeout})
+	probe, err := m.node.Transport.ProbeTarget(ctx, transport.Target{Address: address, Endpoint: endpoint, RoundTrip: replica.ProbeTimeout})
 	if refused, ok := errors.AsType[*transport.RefusedError](err); ok && refused.From.Incarnation != "" {
 		r.hello = refused.From
 	} else if err != nil {
-		m.node.log.Debug("a node does not respond", "address", address, "error", err)
+		m.node.Log.Debug("a node does not respond", "address", address, "error", err)
 		r.err = err
 	} else {
 		r.hello = probe.Hello()

@@ -1,0 +1,186 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"leasehold/cluster/disk"
+	"leasehold/cluster/internal/replica"
+	"leasehold/transport"
+)
+
+// This file decides about an applicant, which is a node that asks to join or to move (join.go).
+
+// Change adds, updates or removes one member.
+type Change struct {
+	Member raft.Server // the member after the change, or the member to remove
+	Remove bool
+	// Needs lists the members that must confirm a request, in addition to a majority of the new voters.
+	// They may lack the latest entries, because a member with a slow disk always does.
+	Needs []raft.Server
+}
+
+// ApplyTo returns the members after the change.
+func (c *Change) ApplyTo(servers []raft.Server) []raft.Server {
+	next := slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.ID == c.Member.ID })
+	if c.Remove {
+		return next
+	}
+	return append(next, c.Member)
+}
+
+// PlanAdmission returns the next change that is needed to make a node a member at its address, or
+// nil if no change is needed.
+func (m *Manager) PlanAdmission(ctx context.Context, servers []raft.Server, from transport.Hello) (*Change, error) {
+	if err := m.checkNotObsolete(from); err != nil { // A new leader may have been behind when it accepted the connection.
+		return nil, err
+	}
+	if err := m.CheckNotTaken(servers, from); err != nil {
+		return nil, err
+	}
+	member, ok := m.find(servers, from)
+	switch {
+	case !ok:
+	case member.Suffrage == raft.Voter && from.Founders == nil && m.node.Identity().Founders[from.ID] != from.Incarnation:
+		return nil, fmt.Errorf("this data directory was copied from %s before that node joined; start on an empty directory", from.ID)
+	case string(member.Address) == from.Address && from.MovingFrom == "":
+		return nil, nil
+	case member.Suffrage == raft.Voter || from.Founders != nil:
+		// The node asks to keep its incarnation at another address, but it may lack votes and entries.
+		return nil, fmt.Errorf("%s runs an earlier version; upgrade it to complete the move", from.ID)
+	}
+	if ok || from.Replaces != "" {
+		if err := m.checkMove(ctx, servers, from); err != nil {
+			return nil, err
+		}
+	}
+	// CheckNotTaken has shown that each of these members is a nonvoter, or is replaced by a move.
+	displaced := slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return !overlaps(s, from) })
+	// Check first, so that no member is removed for a node that cannot be added afterwards.
+	if err := cmp.Or(m.checkLevel(from), m.checkVersions(replica.Without(servers, displaced))); err != nil {
+		return nil, err
+	}
+	if from.Replaces != "" && len(replica.VotersOf(displaced)) > 0 && len(replica.VotersOf(servers)) == 2 {
+		return nil, errors.New("a cluster with two voters cannot move either of them; add a third node first")
+	}
+	if len(displaced) > 0 {
+		return &Change{Member: displaced[0], Remove: true}, nil
+	}
+	return &Change{Member: raft.Server{Suffrage: raft.Nonvoter, ID: replica.JoinedID(from.ID, from.Incarnation), Address: raft.ServerAddress(from.Address)}}, nil
+}
+
+// overlaps reports whether a node has the node ID or the address of a member.
+func overlaps(member raft.Server, h transport.Hello) bool {
+	known := replica.PeerOf(member.ID, member.Address)
+	return known.ID == h.ID || known.Address == h.Address
+}
+
+// CheckNotTaken returns an error if the node has the ID or the address of a voter, but not that
+// voter's data directory.
+func (m *Manager) CheckNotTaken(servers []raft.Server, from transport.Hello) error {
+	for _, s := range replica.VotersOf(servers) {
+		isReplaced := from.Replaces != "" && m.matches(s.ID, transport.Hello{ID: from.ID, Incarnation: from.Replaces})
+		if !overlaps(s, from) || m.matches(s.ID, from) || isReplaced {
+			continue
+		}
+		known := replica.PeerOf(s.ID, s.Address)
+		who := fmt.Sprintf("%s is a member with another data directory", known.ID)
+		if known.ID != from.ID {
+			who = fmt.Sprintf("%s is the address of the member %s", from.Address, known.ID)
+		}
+		return fmt.Errorf("%s. If that member is permanently lost, run leasehold members remove %s; this node then joins automatically", who, known.ID)
+	}
+	return nil
+}
+
+// checkMove returns nil if a node that has changed its address may replace the member with its node
+// ID. Safety does not depend on this check. It keeps a copy of a directory, a mistyped address or a
+// delayed request from removing a working member.
+func (m *Manager) checkMove(ctx context.Context, servers []raft.Server, from transport.Hello) error {
+	var old raft.Server
+	addresses := []string{from.Address}
+	if i := slices.IndexFunc(servers, func(s raft.Server) bool { return replica.NodeID(s.ID) == from.ID }); i >= 0 {
+		old = servers[i]
+		addresses = append(addresses, string(old.Address))
+	}
+	for _, r := range m.probeAll(ctx, addresses) {
+		switch h := r.hello; {
+		case r.address != from.Address:
+			// If only the host name has changed, the old address leads to the moving node itself.
+			if r.err == nil && m.matches(old.ID, h) && h.Address != from.Address {
+				return m.cfg.StaleError(from.ID, r.address)
+			}
+		case r.err != nil:
+			return fmt.Errorf("the leader cannot reach the new address, so check it and the firewall: %w", r.err)
+		case h.Incarnation != from.Incarnation:
+			return fmt.Errorf("the leader reaches another process at the new address %s; check --address", from.Address)
+		}
+	}
+	return nil
+}
+
+// The first released version knows only the initial members, and does not check incarnations. It
+// would count the vote of a new node that runs at the address of an old node. So a node can join
+// only when every initial member is known to run a later version.
+
+// isFirstRelease reports whether a node runs the first released version, whose hello has no MemberSince.
+func isFirstRelease(h transport.Hello) bool { return h.Running && h.MemberSince == 0 }
+
+func errFirstRelease(id string) error {
+	return fmt.Errorf("%s runs a version that supports only the initial members; upgrade all nodes before a node joins", id)
+}
+
+// saveVersions saves which of the other initial members run a later version than the first release,
+// according to the latest probes.
+func (m *Manager) saveVersions() error {
+	me := m.node.Identity()
+	heard := make(map[string]bool)
+	for id := range me.Founders {
+		h := m.cfg.Contact(id).Hello
+		if upgraded, known := me.Upgraded[id]; h.Running && (!known || upgraded == isFirstRelease(h)) {
+			heard[id] = !isFirstRelease(h)
+		}
+	}
+	if len(heard) == 0 {
+		return nil
+	}
+	return m.node.UpdateIdentity(func(id *disk.Identity) {
+		all := make(map[string]bool)
+		maps.Copy(all, id.Upgraded)
+		maps.Copy(all, heard)
+		id.Upgraded = all
+	})
+}
+
+// checkVersions returns nil if every member runs a version that lets nodes join.
+func (m *Manager) checkVersions(servers []raft.Server) error {
+	if err := m.saveVersions(); err != nil {
+		return err
+	}
+	// If any member has joined, an earlier leader has already checked all versions.
+	checked := slices.ContainsFunc(servers, func(s raft.Server) bool { return hasJoined(s.ID) })
+	for _, s := range servers {
+		id := string(s.ID)
+		switch upgraded, known := m.node.Identity().Upgraded[id]; {
+		case known && !upgraded:
+			return errFirstRelease(id)
+		case !known && !checked && id != m.node.ID:
+			return fmt.Errorf("the version of %s is unknown, because it has not responded to this leader; start it or remove it before a node joins", id)
+		}
+	}
+	return nil
+}
+
+// checkLevel returns an error if a node that wants to join could not apply the log.
+func (m *Manager) checkLevel(from transport.Hello) error {
+	if needed := m.cfg.StateLevel(); replica.LevelOf(from) < needed {
+		return fmt.Errorf("%s supports only level %d, but the cluster's data needs level %d; upgrade that node", from.ID, replica.LevelOf(from), needed)
+	}
+	return nil
+}
