@@ -6,7 +6,7 @@
 // between nodes pass no gate, so they always find a short queue.
 //
 //	resource    queue           new work                              gate in
-//	log         the proposer's  acquires, register writes             cluster/refuse.go
+//	log         the proposer's  acquires, register writes             cluster/commandchecks.go
 //	processor   [Turns]         lists, logs, backups, watchers        httpapi/overload.go
 //	processor   [Turns]         TLS handshakes of clients             transport/tls.go
 //
