@@ -13,7 +13,7 @@ import (
 //
 //   - Before a command joins the proposer's queue, admit refuses it if the queue is too slow for the
 //     command's priority.
-//   - Just before a batch goes to Raft, refusals makes the checks that need the table as it will be
+//   - Just before a batch goes to Raft, markRefused makes the checks that need the table as it will be
 //     when each command is applied.
 //
 // Priorities decide only who joins the queue. Nothing overtakes in the queue, so a lookup still follows
@@ -110,19 +110,17 @@ func (pr *proposer) noteBatch(took time.Duration) {
 	pr.load.batches.Add(1)
 }
 
-// refusals returns, for each proposal of a batch, the reason why it must stay out of the log, or
-// nil. The reason is a condition that fails (conditions.go) or a limit (limits.go).
-func (pr *proposer) refusals(batch []*proposal) []error {
-	refused := make([]error, len(batch))
+// markRefused sets the field refused of each proposal that must stay out of the log. The reason is a
+// condition that fails (conditions.go) or a limit (limits.go).
+func (pr *proposer) markRefused(batch []*proposal) {
 	pr.node.machine.View(func(t *lease.Table) {
 		checks := newBatchChecks(&pr.node.cfg, t, batch)
-		for i, p := range batch {
+		for _, p := range batch {
 			if p.command != nil && pr.checkTerm(p.term) == nil { // Other proposals are not appended anyway.
-				refused[i] = checks.accept(p.command)
+				p.refused = checks.accept(p.command)
 			}
 		}
 	})
-	return refused
 }
 
 // batchChecks checks each command of a batch against the table and against the commands that it has

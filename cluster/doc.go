@@ -32,7 +32,7 @@
 // it to package fsm, and the result returns through proposer.commit. The other subjects are in
 // these files, of which those of the three packages are under internal:
 //
-//	a waiting acquire   acquire.go, expiry/conn.go, expiry/wait.go
+//	a waiting acquire   wait.go, expiry/conn.go, expiry/wait.go
 //	an expiry           leadership.go, expiry/keeper.go, expiry/propose.go
 //	a read              read.go, readindex.go, peers.go
 //	a new leader        health/fastfailover.go, leadership.go, expiry/takeover.go

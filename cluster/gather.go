@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -11,6 +13,31 @@ import (
 
 // commitDelay is how long the proposer delays a batch that only adds waiters. See takeBatch.
 const commitDelay = 2 * time.Millisecond
+
+// batches iterates over the batches of queued proposals until ctx ends. It takes a batch from the queue
+// only when the loop has finished with the previous batch.
+func (pr *proposer) batches(ctx context.Context) iter.Seq[[]*proposal] {
+	return func(yield func([]*proposal) bool) {
+		for {
+			var rest []*proposal
+			select {
+			case first := <-pr.queue:
+				rest = pr.takeBatch(first)
+			case <-ctx.Done():
+				return
+			}
+			taken := time.Now()
+			for len(rest) > 0 {
+				var batch []*proposal
+				batch, rest = pr.splitAtReclaim(rest, taken) // Usually, rest is now empty; see conditions.go.
+				if !yield(batch) {
+					return
+				}
+			}
+			pr.noteBatch(time.Since(taken))
+		}
+	}
+}
 
 // takeBatch returns the first proposal together with the proposals that are queued behind it.
 //

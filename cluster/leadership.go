@@ -170,10 +170,8 @@ func (n *Node) requireLeader(ctx context.Context) (*leadership, error) {
 	if l == nil || n.health.Withdrawn() != nil {
 		return nil, n.notServingError()
 	}
-	select {
-	case <-l.serving:
+	if l.hasServed() {
 		return l, nil
-	default:
 	}
 	timer := time.NewTimer(servingTimeout)
 	defer timer.Stop()

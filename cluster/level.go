@@ -34,6 +34,12 @@ func (n *Node) stateLevel() (level int) {
 	return level
 }
 
+// requireSupport returns an error if a member runs a version that would not understand c.
+func (l *leadership) requireSupport(ctx context.Context, c lease.Command) error {
+	err := l.node.checkSupport(ctx, lease.LevelOf(c))
+	return l.confirmIfOverLimit(ctx, err)
+}
+
 // checkSupport returns a *LimitError unless every member understands the commands of a level. If the
 // table does not have that level yet, it probes the members and waits for their responses.
 func (n *Node) checkSupport(ctx context.Context, level int) error {

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,6 +31,15 @@ import (
 func isOverLimit(err error) bool {
 	_, ok := errors.AsType[*LimitError](err)
 	return ok
+}
+
+// confirmIfOverLimit returns err, unless err is a *LimitError and no majority confirms that this node is
+// still the leader. In that case it returns the error of the confirmation.
+func (l *leadership) confirmIfOverLimit(ctx context.Context, err error) error {
+	if !isOverLimit(err) {
+		return err
+	}
+	return cmp.Or(l.confirm(ctx), err)
 }
 
 // fitsInWorstCase reports whether the batch fits within the limits even if every command adds as
@@ -73,6 +84,9 @@ func (c *Config) checkTTL(ttl time.Duration) error {
 	}
 	return nil
 }
+
+// checkAcquire returns a *lease.FieldError if a field is invalid or the TTL is outside this node's limits.
+func (c *Config) checkAcquire(a lease.Acquire) error { return cmp.Or(a.Check(), c.checkTTL(a.TTL)) }
 
 func (c *Config) checkRenew(r lease.Renew) error {
 	if r.TTL != 0 {

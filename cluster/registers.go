@@ -25,7 +25,7 @@ func (n *Node) Write(ctx context.Context, c lease.Write) (Outcome, error) {
 	if err := l.checkFirstWrite(ctx, c); err != nil {
 		return Outcome{}, err
 	}
-	return l.write(ctx, c, nil)
+	return l.write(ctx, &proposal{command: c})
 }
 
 // checkFirstWrite refuses a write to a register that does not exist yet, if the write names a lease

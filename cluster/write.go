@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -33,18 +32,18 @@ func (n *Node) Release(ctx context.Context, c lease.Release) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	return l.write(ctx, c, nil)
+	return l.write(ctx, &proposal{command: c})
 }
 
-// write proposes a client's command and waits for its outcome. If onEnd is not nil, it is called
-// when the proposal ends, which may be after write has returned.
-func (l *leadership) write(ctx context.Context, c lease.Command, onEnd func(applied bool)) (Outcome, error) {
-	p := l.node.proposer.propose(&proposal{term: l.term, command: c, onEnd: onEnd})
+// write proposes a client's command in this leader's term, and waits for the outcome.
+func (l *leadership) write(ctx context.Context, p *proposal) (Outcome, error) {
+	p.term = l.term
+	l.node.proposer.propose(p)
 	out, err := l.awaitOutcome(ctx, p)
-	if isOverLimit(err) {
-		err = cmp.Or(l.confirm(ctx), err) // Only a confirmed leader may report a limit; see limits.go.
+	if err != nil {
+		return Outcome{}, l.confirmIfOverLimit(ctx, err)
 	}
-	return out, err
+	return out, nil
 }
 
 // awaitOutcome waits for the result of a client's command. If the state machine refused the
@@ -98,7 +97,7 @@ func (n *Node) Renew(ctx context.Context, c lease.Renew) (Outcome, error) {
 		return Outcome{}, err
 	}
 	done := l.renewing(c.Holder, lease.Renewal{Name: c.Name, Token: c.Token})
-	return l.write(ctx, c, done)
+	return l.write(ctx, &proposal{command: c, onEnd: done})
 }
 
 // RenewMany renews many grants of one holder with a single log entry. Each renewal has its own
@@ -112,7 +111,7 @@ func (n *Node) RenewMany(ctx context.Context, c lease.RenewMany) (lease.Entry, [
 		return lease.Entry{}, nil, err
 	}
 	done := l.renewing(c.Holder, c.Renewals...)
-	out, err := l.write(ctx, c, done)
+	out, err := l.write(ctx, &proposal{command: c, onEnd: done})
 	if err != nil {
 		return lease.Entry{}, nil, err
 	}
@@ -154,5 +153,5 @@ func (n *Node) Revoke(ctx context.Context, c lease.Revoke) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	return l.write(ctx, c, nil)
+	return l.write(ctx, &proposal{command: c})
 }
