@@ -14,6 +14,7 @@ import (
 	"testing"
 )
 
+// Earlier releases of the UI used these URL fragments, and links that contain them must keep working.
 func TestUI_OpensTheViewOfAReleasedLink(t *testing.T) {
 	c := startCluster(t, 1)
 	url := c.leader().url
@@ -47,8 +48,8 @@ func viaLocalhost(address string) string {
 	return "http://" + strings.Replace(address, "127.0.0.1", "localhost", 1)
 }
 
-// If the UI is opened through a tunnel, it must not move to the node's own address. On the browser's
-// machine, that address may belong to another program.
+// A UI that is opened at localhost normally redirects to the node's own address. Through a tunnel it must
+// not, because on the browser's machine that address may belong to another program.
 func TestUI_StaysAtTheAddressOfATunnel(t *testing.T) {
 	c := startCluster(t, 3, append(steady, "--lab")...)
 	leader := c.leader()
@@ -86,7 +87,8 @@ func TestUI_ReconnectsAfterASilentBreak(t *testing.T) {
 	c.acquire("jobs/after", "alice")
 	p.waitForText("main", "jobs/after")
 
-	tun.setBroken(true) // too briefly for the node to appear silent
+	// This break is too brief for the UI to report the node as down, but it silences the event stream.
+	tun.setBroken(true)
 	tun.setBroken(false)
 	c.acquire("jobs/later", "alice")
 	p.waitForText("main", "jobs/later")

@@ -14,7 +14,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// A console collects the messages of a page. Any message fails the test, unless the test expects it.
+// A console collects the messages on the browser's JavaScript console. Any message fails the test, unless
+// the test has allowed it with one of the expect methods below.
 //
 // One goroutine appends to messages until the tab is closed. Only the test's goroutine uses expected,
 // and it reads messages only after the other goroutine has ended.
@@ -82,7 +83,7 @@ func (p *page) expectRefusedOrigin(origin string) {
 	})
 }
 
-// axeSource returns the script of axe-core, and installs it first if necessary.
+// axeSource returns the script of axe-core, an accessibility checker, and installs it first if necessary.
 var axeSource = sync.OnceValues(func() ([]byte, error) {
 	if out, err := exec.Command("../../scripts/web.sh", "install").CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, out)
@@ -90,7 +91,7 @@ var axeSource = sync.OnceValues(func() ([]byte, error) {
 	return os.ReadFile("../node_modules/axe-core/axe.min.js")
 })
 
-// setTheme makes the operating system prefer "light" or "dark". It also turns animations off.
+// setTheme emulates a system preference for the "light" or "dark" theme. It also turns animations off.
 func (p *page) setTheme(theme string) {
 	p.t.Helper()
 	media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{

@@ -40,8 +40,8 @@ type node struct {
 	*localcluster.Node
 	cluster *cluster
 	url     string
-	bootID  string        // of the process whose trace has been read
-	trace   []traceRecord // the records that have been read so far
+	bootID  string        // identifies the process from which trace was read; a restart changes it
+	trace   []traceRecord // the records that have been read from /v1/trace so far
 }
 
 // startCluster starts nodes with the given flags, and waits until all of them are ready.
@@ -52,8 +52,9 @@ func startCluster(t testing.TB, size int, flags ...string) *cluster {
 	return c
 }
 
-// startScriptCluster starts three to five nodes through scripts/cluster.sh, as a user does. They run
-// in lab mode, and the web UI can kill, pause and restart them.
+// startScriptCluster starts three to five nodes through scripts/cluster.sh, as a user does. They run in
+// lab mode (--lab), which enables fault injection and the trace of Raft messages. The web UI can also
+// kill, pause and restart them.
 func startScriptCluster(t testing.TB, size int, flags ...string) *cluster {
 	t.Helper()
 	c := newScriptCluster(t, size, flags...)
@@ -126,7 +127,8 @@ func (c *cluster) start() {
 	c.waitUntilReady()
 }
 
-// startGateway starts a gateway that is given one node, and returns its URL. It ends with the test.
+// startGateway starts `leasehold gateway`, a proxy that serves the web UI and all nodes at one address,
+// and returns its URL. The gateway discovers the other nodes through server. It ends with the test.
 func (c *cluster) startGateway(server *node) string {
 	c.t.Helper()
 	address, err := process.FreeAddress()

@@ -35,7 +35,7 @@ func TestEvents_FilterAndPause(t *testing.T) {
 	p.waitForText(".foot", "Paused")
 	c.call("POST", "/v1/release", grant, nil)
 	p.clickIn("nav", "Leases")
-	p.waitForLeases("db/primary") // proves that the event has arrived
+	p.waitForLeases("db/primary") // jobs/a is gone, so the UI has received the release event
 	p.clickIn("nav", "Events")
 	p.waitForEvents("Granted", "Granted")
 	p.click("Resume")

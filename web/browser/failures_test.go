@@ -12,8 +12,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// inBothModes runs a test with and without --lab. The UI takes the roles of the nodes from their
-// traces in lab mode, and from their status otherwise.
+// inBothModes runs a test with and without --lab. With --lab, the UI takes the Raft roles of the nodes
+// from /v1/trace, and otherwise from /v1/status.
 func inBothModes(t *testing.T, test func(t *testing.T, flags []string)) {
 	for _, lab := range []bool{true, false} {
 		t.Run(fmt.Sprint("lab=", lab), func(t *testing.T) { test(t, append([]string{fmt.Sprint("--lab=", lab)}, steady...)) })
@@ -26,7 +26,7 @@ func checkLeases(p *page, c *cluster, prefix string) {
 	p.t.Helper()
 	p.showView("Leases")
 	acquireInUI(p, prefix+"mine")
-	p.waitFor("!document.querySelector('dialog')") // it stays open after an error
+	p.waitFor("!document.querySelector('dialog')") // the dialog would stay open after an error
 	c.acquire(prefix+"theirs", "bob")
 	for _, view := range []string{"Leases", "Events", "Cluster"} {
 		p.showView(view)
@@ -161,9 +161,12 @@ func TestUI_ForgetsAWipedCluster(t *testing.T) {
 	})
 }
 
-// An idle cluster has the same term and indexes after a wipe as before.
+// An idle cluster whose data is deleted reaches the same term and indexes again, so these numbers do not
+// tell the UI that the log is new.
 func TestUI_ReadsTheLogAgainAfterAWipe(t *testing.T) {
-	const row = "n1 1 config 2 no-op 2 lead" // each cell has its term and its kind
+	// The row of n1 shows the term and the kind of each entry: the configuration, the leader's no-op, and
+	// the "lead" entry with which a leader takes over the lease timers.
+	const row = "n1 1 config 2 no-op 2 lead"
 	c := startCluster(t, 1)
 	n := c.leader()
 	p := open(t, n.url)

@@ -26,7 +26,8 @@ func (c *cluster) readRegister(name string) (register registerState) {
 	return register
 }
 
-// waitForDemoLease waits until the lease of the web UI's clients has a holder, or none, and a number of waiters.
+// waitForDemoLease waits until demoLease, which the clients in the Fencing view compete for, has the given
+// holder and number of waiters. An empty holder means that the lease is free.
 func waitForDemoLease(c *cluster, holder string, waiters int) (lease leaseState) {
 	c.t.Helper()
 	eventually(c.t, func() error {
@@ -38,8 +39,10 @@ func waitForDemoLease(c *cluster, holder string, waiters int) (lease leaseState)
 	return lease
 }
 
-// The clients finish their run while the user is still at the first step. The later steps must
-// nevertheless show that run. The nodes are not in lab mode.
+// The scenario "Freeze a client" runs two clients in the browser. Alice is frozen until her lease passes
+// to Bob, and then writes with her stale token. The clients finish while the user is still at the first
+// step of the guide, and the later steps must nevertheless show that run. The scenario does not need
+// --lab.
 func TestFreezeScenarioReplaysARealRun(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	p := open(t, c.leader().url+"/#fencing")
@@ -100,7 +103,8 @@ func TestFreezeScenarioAvoidsABusyLeaseAndCleansUpWhenEnded(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	token := c.acquire(demoLease, "someone")
 	p := open(t, c.leader().url+"/#fencing")
-	p.expectStatus(412, "/v1/registers/"+demoLease) // on a slow machine, the run finishes before it is ended
+	// On a slow machine, Alice's stale write is rejected before the test ends the scenario.
+	p.expectStatus(412, "/v1/registers/"+demoLease)
 	p.waitForStatus("Leader")
 	p.click("Freeze a client")
 	p.waitForText(".truth", demoLease+"-2")
@@ -156,7 +160,7 @@ func TestFencingClientsFreezeWakeAndSurviveAFailover(t *testing.T) {
 	p.waitForText(".truth", "Nobody holds the lease.")
 }
 
-// This is lab 3: a process is stopped for longer than its TTL, and then wakes up.
+// This test follows docs/labs/03-pause.md: a holder is stopped for longer than its TTL, and then resumes.
 func TestFencingShowsWhatTheLogProvesAboutAPausedProcess(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	leader := c.leader()
@@ -165,7 +169,8 @@ func TestFencingShowsWhatTheLogProvesAboutAPausedProcess(t *testing.T) {
 
 	const name = "<b>ann"
 	paused := startHolder(t, leader, name, "--work", "3s")
-	paused.waitFor(`"event":"read"`) // it now works for long enough to be stopped before it writes
+	// After this read, the process works for 3 s, which leaves time to stop it before it writes.
+	paused.waitFor(`"event":"read"`)
 	paused.signal(syscall.SIGSTOP)
 	token := c.readLease("jobs/count").Token
 	startHolder(t, leader, "bob", "--wait", "10m")
@@ -188,7 +193,8 @@ func TestFencingShowsWhatTheLogProvesAboutAPausedProcess(t *testing.T) {
 	p.waitForText(".truth", "of 10 min")
 }
 
-// A holderProcess holds jobs/count and counts in the register pages. It ends with the test.
+// A holderProcess runs `leasehold hold`. While it holds the lease jobs/count, it increments a counter in
+// the register named "pages", a value that the cluster guards with fencing tokens. It ends with the test.
 type holderProcess struct {
 	t       *testing.T
 	command *exec.Cmd

@@ -12,11 +12,11 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// A player drives five new nodes in manual mode, using only the mouse. The web UI lists an equivalent
-// shell command for each action in its transcript.
+// A player drives five new nodes in manual mode, in which no election starts by itself, using only the
+// mouse. The web UI lists an equivalent shell command for each action in its transcript.
 type player struct {
 	*student
-	commands int // the number of actions so far
+	commands int // the number of commands in the transcript so far
 }
 
 func newPlayer(t *testing.T, throughGateway bool) *player {
@@ -60,7 +60,8 @@ func (p *player) elect(id string, term int) {
 	p.waitForStatus("Leader: "+id, fmt.Sprint("term ", term))
 }
 
-// waitForLogs waits until the logs of the nodes have the given terms, such as "1 2 2".
+// waitForLogs waits until the entries in each node's log have the given terms. It takes one string per
+// node, such as "1 2 2" for a log of three entries.
 func (p *player) waitForLogs(want ...string) {
 	p.t.Helper()
 	eventually(p.t, func() error {
@@ -109,7 +110,9 @@ func TestFreePlay_ListsCommandsThatRepeatIt(t *testing.T) {
 	p.choose("n2", "Acquire here…", "Send")
 	p.waitForText(".toast", "307 not_leader from n2")
 
-	// The second limit overrides the first. Both are lifted while another fault remains.
+	// "Send entries up to…" injects an entry_limit fault, which keeps n1 from sending entries above an
+	// index. The second limit overrides the first. "Send all entries" must later lift both limits, but
+	// leave n5 isolated.
 	p.choose("n5", "Isolate")
 	p.choose("n1", "Send entries up to…", "n2", "Set limit")
 	p.choose("n1", "Send entries up to…", "Set limit")
@@ -145,7 +148,7 @@ func TestFreePlay_ListsCommandsThatRepeatIt(t *testing.T) {
 	p.resize(375, 800)
 	p.checkWidth("free play on a phone")
 
-	// The old gateway refuses to serve another cluster.
+	// A gateway serves only the cluster that it found first, so the replay needs a new gateway.
 	list, old := p.wipe(), eval[string](p.page, "location.origin")
 	p.navigate("about:blank")
 	gateway := p.c.startGateway(p.c.node("n1"))
@@ -163,7 +166,8 @@ func TestFreePlay_LetsTheShortestLogOverwriteFourOthers(t *testing.T) {
 	}
 	p.waitForLogs("1 2 2 4 4 6 6", "1 3 3", "1", "1", "1 5 5")
 
-	// n1 spreads its old entries, but it may not commit them.
+	// n1 replicates entries 2 to 5 to all nodes except n5. They are from earlier terms, so n1 may not
+	// commit them, although a majority stores them (§5.4.2 of the Raft paper).
 	p.act(p.c.node("n1"), "Send entries up to…")
 	p.fill("Send entries up to index", "5")
 	p.click("n5")

@@ -109,8 +109,9 @@ func TestLeases_SlotsShowTheirHoldersAndTheirQueue(t *testing.T) {
 	leader := c.leader()
 	var requests sync.WaitGroup
 	t.Cleanup(requests.Wait)
-	// enqueue sends an acquire that may wait, and waits until it is in the log. If slots is 0, the
-	// acquire is exclusive.
+	// enqueue sends an acquire that may wait, and waits until it is in the log. slots is the number of
+	// holders that may share the lease, whose slots are named db~1, db~2, and so on. If slots is 0, the
+	// acquire is exclusive. The UI calls a waiter a writer if slots is 0, and a reader if it is 1024.
 	enqueue := func(holder string, slots int) {
 		body := map[string]any{"name": "db", "holder": holder, "ttl_ms": 600_000, "wait_ms": 600_000}
 		if slots > 0 {
@@ -304,7 +305,8 @@ func TestLeases_NoTimerRunsWithoutALeader(t *testing.T) {
 	leader.kill()
 	p.waitForText(leaseRows, "no leader")
 	p.navigate("about:blank")
-	p.navigate(home.url + "/#leases") // the list needs no leader either
+	// A newly loaded UI must also list the leases without a leader.
+	p.navigate(home.url + "/#leases")
 	p.waitForText(leaseRows, "no leader")
 
 	other.start()

@@ -38,9 +38,9 @@ const animate = `window.frameCount = 0, (function step() {
   return requestAnimationFrame(step);
 })()`
 
-// BenchmarkPage measures each view with 10,000 leases and 2,000 events a second: the longest task
-// while the view opens, and afterwards. Memory is the JavaScript heap of the one page that visits
-// all views.
+// BenchmarkPage measures each view with 10,000 leases and 2,000 events a second. It reports the longest
+// task on the browser's main thread, during which the UI cannot react to input, both while the view opens
+// and afterwards. Memory is the JavaScript heap of the one page that visits all views.
 func BenchmarkPage(b *testing.B) {
 	c := startCluster(b, 3, append(steady, "--lab")...)
 	renewed := keepRenewing(c, acquireMany(c))
@@ -159,8 +159,8 @@ func (p *page) longestTask(f func()) (longest taskTime) {
 	return longest
 }
 
-// trace returns the tasks that Chromium has run during f. The listener owns the events until it
-// reports that the trace is complete.
+// trace returns the tasks that Chromium has run during f. Only the callback of chromedp.Listen may access
+// events until it sends on lostData.
 func (p *page) trace(f func()) (events []traceEvent) {
 	ctx, stopListening := context.WithCancel(p.ctx)
 	defer stopListening()

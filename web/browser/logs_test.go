@@ -7,7 +7,9 @@ import (
 	"testing"
 )
 
-// openManual starts five nodes in manual mode, makes n1 the leader of term 2, and opens the UI.
+// openManual starts five nodes in manual mode, in which no election starts by itself, makes n1 the leader
+// of term 2, and opens the UI. Every log then has three entries: the configuration, and the two entries
+// with which every leader begins its term (a no-op and a "lead" entry).
 func openManual(t *testing.T) (*cluster, *page) {
 	c := newScriptCluster(t, 5)
 	c.run("start 5 --manual", "timeout n1")
@@ -20,7 +22,9 @@ func openManual(t *testing.T) (*cluster, *page) {
 	return c, p
 }
 
-// run runs commands of the cluster script.
+// run runs commands of scripts/cluster.sh. For example, "timeout n2" makes n2 start an election, and
+// "limit n1 3 n5" keeps n1 from sending entries above index 3 to n5. A limit that names no receiver
+// applies to all other nodes.
 func (c *cluster) run(commands ...string) {
 	c.t.Helper()
 	for _, command := range commands {
@@ -28,7 +32,8 @@ func (c *cluster) run(commands ...string) {
 	}
 }
 
-// strand makes a leader append an acquire that it cannot commit.
+// strand sends an acquire to a leader that the caller has kept from committing it, and waits until the
+// leader's log ends at index.
 func strand(t *testing.T, leader *node, index uint64) {
 	t.Helper()
 	done := make(chan struct{})
@@ -48,7 +53,7 @@ func (p *page) checkLogs(c *cluster, state string) {
 }
 
 // checkLogsFit reports the texts of the Replicated log card that are shortened or cover each other.
-// It also calls saveThemes.
+// It also saves screenshots, if the flag -screenshots is set.
 func (p *page) checkLogsFit(state string) {
 	p.t.Helper()
 	for _, problem := range eval[[]string](p, `(() => {
@@ -89,7 +94,8 @@ func TestAppendPanel_ExplainsRejections(t *testing.T) {
 	p.waitFor(`document.querySelector('.log-row[data-node=n5] [data-mark=limit]')`)
 	p.checkLogs(c, "limit")
 
-	// The logs of figure 7: n1 and n2 have extra entries, and n3 and n5 lack entries.
+	// Make the logs diverge as in Figure 7 of the Raft paper: n1 and n2 get entries that the final leader
+	// n4 does not have, and n5 lacks entries.
 	c.run("limit n1 5 n2,n3,n4")
 	strand(t, n1, 6)
 	c.run("limit n2 3", "timeout n2")
@@ -147,6 +153,7 @@ func TestAppendPanel_ReplaysARejection(t *testing.T) {
 	p.checkLogsFit("replay")
 }
 
+// This test follows Figure 8 of the Raft paper. The names "figure-8b" and so on refer to its panels.
 func TestFootnote_ExplainsAnOldEntryOnAMajority(t *testing.T) {
 	c, p := openManual(t)
 	n1, n2, n5 := c.nodes[0], c.nodes[1], c.nodes[4]
@@ -204,7 +211,8 @@ func TestSnapshots_AppearInTheLogAndOnTheTimeline(t *testing.T) {
 	p.waitForText("main", "n1 took a snapshot up to index 5, term 2")
 	p.waitForText("main", "n5 installed a snapshot from n1 up to index 5, term 2")
 
-	// After a restart, the snapshot is in no trace.
+	// A restart clears the node's trace (/v1/trace), from which the UI has learned of the installation. A
+	// newly loaded UI must still show the snapshot.
 	c.run("kill n5", "start n5")
 	p.navigate(c.nodes[0].url)
 	p.waitForText(".log-row[data-node=n5]", "snapshot up to 5")

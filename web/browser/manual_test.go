@@ -19,6 +19,8 @@ func waitForLastIndex(t *testing.T, n *node, want uint64) {
 	})
 }
 
+// In manual mode, no election starts until the user times out a node. A lease's token is the index of the
+// entry that granted it, and every new leader appends two entries, so the logs later end at token+2.
 func TestManualMode_IsControlledFromTheUI(t *testing.T) {
 	c := startScriptCluster(t, 3, steady...)
 	n1, n2, n3 := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -37,12 +39,14 @@ func TestManualMode_IsControlledFromTheUI(t *testing.T) {
 	p.waitForStatus("No leader", "3 of 3 nodes up")
 	p.waitForText(".map .legend", "No election starts by itself")
 
-	// The restarted nodes have applied nothing, but a new page still shows their logs.
+	// The switch has restarted the nodes. They have applied no entries yet, but a newly loaded UI still
+	// shows their logs.
 	p.navigate(n2.url)
 	p.waitForText(".log-row[data-node=n3]", "acquire")
 	p.waitForText(".list", "knows no leases until a leader")
 
-	// A limit that is set before the election holds back the first entries of the term.
+	// A limit is an injected fault that keeps a node from sending entries above an index. If it is set
+	// before the election, it holds back the first entries of the new term.
 	p.act(n2, "Send entries up to…")
 	for _, peer := range []*node{n1, n3} {
 		p.click(peer.ID)

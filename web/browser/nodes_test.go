@@ -99,7 +99,8 @@ func TestClusterView_WorksByKeyboard(t *testing.T) {
 
 	p.tabTo("button.lease")
 	p.press(kb.Enter)
-	p.waitForText(".logs .foot", fmt.Sprintf("Entry %d, term", token)) // pinned, although it has scrolled away
+	// Selecting a lease shows the entry that granted it, although 20 renewals have followed that entry.
+	p.waitForText(".logs .foot", fmt.Sprintf("Entry %d, term", token))
 	p.waitForText(".logs .foot", "<b>alice</b> acquired jobs/nightly")
 
 	p.tabTo(".log-grid")
@@ -121,7 +122,8 @@ func TestClusterView_WorksByKeyboard(t *testing.T) {
 	p.press(kb.Escape)
 	p.waitFor(`document.activeElement.ariaValueText === 'Live'`)
 
-	p.press(kb.Home) // a minute ago, the nodes were not running
+	// Home moves to the start of the timeline, a minute ago, when the nodes were not yet running.
+	p.press(kb.Home)
 	p.waitForStatus("Replay")
 	p.waitForNode(next, "No report")
 	p.press(kb.End)

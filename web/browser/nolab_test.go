@@ -2,7 +2,9 @@ package browser_test
 
 import "testing"
 
-// The console check proves that the UI requests neither /v1/trace nor /v1/control, which respond with 404.
+// Without --lab and --lab-control, /v1/trace and /v1/control respond with 404, and the browser logs every
+// such response on its console. Any unexpected console message fails a test, so this test also proves that
+// the UI requests neither path.
 func TestUI_WorksWithoutLabMode(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	leader := c.leader()
@@ -22,7 +24,9 @@ func TestUI_WorksWithoutLabMode(t *testing.T) {
 	p.clickOn("[data-node=" + follower.ID + "]")
 	p.waitForText("[role=menu]", "Requires --lab")
 	p.waitForText("[role=menu]", "Requires --lab-control")
-	p.waitForNoText("[role=menu]", "cluster") // no cluster command has started these nodes
+	// The menu must not suggest `leasehold cluster` or scripts/cluster.sh, which did not start these
+	// nodes.
+	p.waitForNoText("[role=menu]", "cluster")
 	p.click("Make leader")
 	p.expectStatus(503, "/v1/leases") // the old leader refuses a read that arrives during the transfer
 	p.waitForStatus("Leader: " + follower.ID)

@@ -41,7 +41,8 @@ func needChromium(t testing.TB) string {
 	return ""
 }
 
-// open opens a URL in a window of 1440×900. When the test ends, it checks the console.
+// open opens a URL in a window of 1440×900. When the test ends, any message on the browser's console that
+// the test has not declared as expected fails the test (see checks_test.go).
 func open(t testing.TB, url string, options ...chromedp.ExecAllocatorOption) *page {
 	t.Helper()
 	options = slices.Concat(chromedp.DefaultExecAllocatorOptions[:], []chromedp.ExecAllocatorOption{
@@ -63,7 +64,7 @@ func open(t testing.TB, url string, options ...chromedp.ExecAllocatorOption) *pa
 		if t.Failed() {
 			p.describe()
 		}
-		_, _ = evaluate[int](p, "0") // lets the messages that are in flight arrive
+		_, _ = evaluate[int](p, "0") // this round trip lets the console messages in flight arrive
 		closeTab()
 		<-collected
 		p.console.check(t)
@@ -173,7 +174,8 @@ func (p *page) waitFor(expression string, values ...any) {
 	})
 }
 
-// textsOf is the text of each matching element, in HTML or SVG, with its white space collapsed.
+// textsOf is a JavaScript expression for the text of each HTML or SVG element that matches a selector,
+// with its white space collapsed.
 const textsOf = `[...document.querySelectorAll(%s)].map((e) => (e.innerText ?? e.textContent).replace(/\s+/g, ' ').trim())`
 
 // texts returns the text of each element that matches the selector now.
@@ -229,8 +231,9 @@ const findControl = `((scope, name) => {
   return found[0];
 })(%s, %s)`
 
-// aim returns a point at which the mouse hits an element. The layout can change before the click
-// arrives, so aim also installs a listener that discards a click on any other element.
+// aim is a JavaScript function that returns a point at which the mouse hits an element. The layout can
+// change before the click arrives, so aim also installs a listener that discards a click on any other
+// element.
 const aim = `((element) => {
   if (!element) throw new Error('no element matches');
   element.scrollIntoView({ block: 'nearest', inline: 'nearest' });

@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// shownLogs is what the Replicated log card shows at one moment.
+// shownLogs is what the UI's "Replicated log" card shows at one moment: a row with the log of each node,
+// and a panel with each node's response to a leader's AppendEntries or a candidate's RequestVote.
 type shownLogs struct {
 	Rows []struct {
 		Node, Commit, Snapshot string
@@ -31,10 +32,15 @@ type shownLogs struct {
 
 type shownExchange struct{ Node, Verdict, Previous, Note, Next, Match string }
 
+// readLogs is a JavaScript expression that returns a shownLogs.
+//
+// While a scenario replays Figure 7 or 8 of the Raft paper, each cell shows the term that its entry has in
+// the paper. readLogs then returns the real term from the data-term attribute, so that it can be compared
+// with the node's log. checkFigure in scripted_test.go checks the displayed terms against the paper.
 const readLogs = `(() => {
   const all = (e, selector) => [...e.querySelectorAll(selector)];
   const text = (e, selector) => all(e, selector).map((one) => one.textContent).join(' ');
-  const isFigure = text(document, '.logs .foot').startsWith('Numbered as in the paper'); // checkFigure checks those terms
+  const isFigure = text(document, '.logs .foot').startsWith('Numbered as in the paper'); // Figure 7 or 8
   return {
     Rows: all(document, '.log-row').map((row) => ({
       Node: row.dataset.node, Old: row.matches('.old'), Commit: text(row, '.commit'), Snapshot: text(row, '.snapshot text'),
@@ -52,6 +58,8 @@ const readLogs = `(() => {
   };
 })()`
 
+// A traceRecord is a record from /v1/trace, where a node in lab mode (--lab) reports the Raft messages
+// that it sends and receives, and what it stores.
 type traceRecord struct {
 	Seq                     uint64
 	Type, RPC, Peer, Stored string
@@ -124,7 +132,9 @@ func (d nodeData) last(test func(traceRecord) bool) (traceRecord, bool) {
 // nodes' own data. The nodes must run in lab mode. The row of a node that is down must be dimmed.
 func (p *page) matchesNodes(c *cluster) {
 	p.t.Helper()
-	bright := make(map[string]bool) // the rows that were seen undimmed; on a busy machine, they may never all be undimmed together
+	// bright records the rows that were seen undimmed at least once. The UI dims a row while it has no
+	// recent report from the node, so on a busy machine the rows may never all be undimmed together.
+	bright := make(map[string]bool)
 	eventually(p.t, func() error {
 		shown, err := evaluate[shownLogs](p, readLogs)
 		if err != nil {
@@ -222,7 +232,10 @@ func (s shownLogs) comparePanel(nodes map[string]nodeData) error {
 	var c comparison
 	title := panelTitle.FindStringSubmatch(s.Title)
 	if title == nil {
-		for id, d := range nodes { // On a first visit, the introductory notes replace the panel.
+		// A leader must have a panel, except on a first visit to a new cluster, where introductory notes
+		// replace the panel. The log of a new cluster ends at index 3: it has the configuration, the
+		// leader's no-op, and the "lead" entry with which a leader takes over the lease timers.
+		for id, d := range nodes {
 			c.holds(d.Role != "leader" || d.LastIndex == 3, "%s is a leader, but no panel is shown", id)
 		}
 		return errors.Join(c...)
@@ -251,7 +264,8 @@ func (s shownLogs) comparePanel(nodes map[string]nodeData) error {
 	return errors.Join(c...)
 }
 
-// limit returns the newest entry limit for a peer, or 0.
+// limit returns the index of the node's latest entry_limit fault that applies to the peer, or 0 if there
+// is none. This injected fault keeps the node from sending the peer any entry above that index.
 func (s status) limit(peer string) (index uint64) {
 	for _, f := range s.Faults {
 		if f.Fault == "entry_limit" && (len(f.Peers) == 0 || slices.Contains(f.Peers, peer)) {
@@ -269,7 +283,8 @@ func (c *comparison) exchange(row shownExchange, sender string, term uint64, nod
 			return r.Type == "response" && r.Peer == row.Node && r.RequestTerm == term && !strings.Contains(r.RPC, "vote") && test(r)
 		})
 	}
-	// The page remembers records that the node has overwritten, and shows "?" for those that it has missed.
+	// A node keeps only its latest trace records. If the leader's trace is incomplete, the UI may still
+	// remember the lost records, or it may have missed them too and show "?".
 	known := func(shown string) bool { return leader.complete || shown != "?" }
 	accepted, ok := response(func(r traceRecord) bool { return r.Success && r.RPC != "heartbeat" })
 	if (ok || leader.complete) && known(row.Match) {

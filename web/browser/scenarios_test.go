@@ -60,7 +60,8 @@ func checkHealthy(t *testing.T, c *cluster, p *page) {
 	}
 }
 
-// checkCells compares the cells of each node with that node's own log, and returns how many it compared.
+// checkCells compares the log entries that the UI draws for each node with that node's own log, and
+// returns how many entries it compared.
 func checkCells(t *testing.T, p *page, nodes []*node) (compared int) {
 	t.Helper()
 	labels := map[string]string{"noop": "no-op", "configuration": "config"}
@@ -120,7 +121,8 @@ func TestCrashScenario_ReplaysTheVotesThatTheNodesLogged(t *testing.T) {
 	log := winner.logFile()
 	match(t, "election won: term="+term+" tally=3", log)
 	counted := func(id string) bool { return strings.Contains(log, ": vote granted: from="+id+" term="+term+" ") }
-	// Raft stops counting at a majority, so the vote of the third node may have overtaken one of these.
+	// The guide names two voters, but four nodes are running. A candidate stops counting at a majority, so
+	// the winner may have counted the vote of the remaining node, third, instead of a named voter's.
 	third := c.others(old, winner, c.node(voters[0]), c.node(voters[1]))[0]
 	for _, voter := range voters {
 		p.waitForText(".ballot [data-node="+voter+"]", "Voted for "+winner.ID)

@@ -12,8 +12,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// A student plays the guided scenarios that run in manual mode. At each step, the guide asks for a
-// prediction and then shows what the nodes did.
+// A student plays the guided scenarios that run in manual mode, in which no election starts by itself. At
+// each step, the UI's guide asks for a prediction and then shows what the nodes did.
 type student struct {
 	*page
 	c *cluster
@@ -39,7 +39,7 @@ func (s *student) startCase(name string) {
 	s.click(name)
 }
 
-// begin waits for the next question, and notes the state to which the terms and indexes are relative.
+// begin waits for the first question of a scenario, and records the term and last index of n1 for shifted.
 func (s *student) begin() {
 	s.t.Helper()
 	s.waitForText(".guide .aside", "After your prediction")
@@ -50,8 +50,9 @@ func (s *student) begin() {
 	s.term, s.index = status.Term, status.LastIndex
 }
 
-// shifted translates the placeholders in a text. @2 stands for term 2 and #3 for index 3 in a new
-// cluster. They are shifted by the term and index at which this scenario began.
+// shifted replaces placeholders such as @2 (a term) and #3 (an index) with real numbers. The placeholders
+// assume a new cluster, where a scenario begins in term 2 with a log that ends at index 3. They are
+// shifted so that @2 and #3 are the term and index at which this scenario really began.
 func (s *student) shifted(text string) string {
 	return regexp.MustCompile(`[@#]\d+`).ReplaceAllStringFunc(text, func(word string) string {
 		if word[0] == '@' {
@@ -84,8 +85,9 @@ func (s *student) step(name, choice string, want ...string) {
 	s.clickOn(".guide .main")
 }
 
-// predict makes a prediction, and compares everything that the page then states with the nodes.
-// The guide must contain the wanted texts.
+// predict clicks the choice, and compares everything that the page then states with the nodes. The guide
+// must contain the wanted texts, and must call the prediction right unless a wanted text starts with "You
+// predicted". The name labels error messages and screenshots.
 func (s *student) predict(name, choice string, want ...string) {
 	s.t.Helper()
 	s.waitForText(".guide .aside", "After your prediction")
@@ -130,7 +132,9 @@ var (
 // verify checks a sentence under "What the nodes report" against the data of the nodes that it names.
 func (s *student) verify(sentence string) error {
 	parts := aboutNodes.FindStringSubmatch(sentence)
-	if parts == nil { // Only the browser has seen a client's response, but a token must be that client's entry.
+	// A sentence that names no node reports a client's response, which only the browser has seen. If it
+	// includes a token, that token must be the index of the client's entry in the log.
+	if parts == nil {
 		holder, token := strings.Fields(sentence)[0], numbers(sentence)[1]
 		if token > 0 && !slices.ContainsFunc(s.c.nodes[2].raftLog(), func(e logEntry) bool { return e.Index == token && e.Holder == holder }) {
 			return errors.New("n3 has no such entry")
@@ -249,7 +253,9 @@ func TestFigure8Scenario_PlaysBothEndingsThroughAGateway(t *testing.T) {
 	s.predict("figure-8-6d", "Yes", "bob holds demo/db with token #8")
 
 	s.click("Play the other ending")
-	s.term, s.index = s.term+4, s.index+8 // n1 has won another term, and bob's lease has been released
+	// The UI starts the scenario again. Since the first start, four terms have passed, and the log has
+	// gained eight entries, including the release of bob's lease and the two entries of n1's new term.
+	s.term, s.index = s.term+4, s.index+8
 	s.step("figure-8-4e", "The no-op and", "n1, n2 and n3 have committed entry #5")
 	s.step("figure-8-5e", "No", "n2 and n3 refused n5 in term @5: each has a more recent log")
 	s.step("figure-8-6e", "No", "bob was told 409 held", "alice holds demo/db with token #4")
@@ -333,7 +339,7 @@ func TestScriptedScenarios_OnThreeNodes(t *testing.T) {
 	s.waitForText("dialog", "scripts/cluster.sh add” twice")
 	s.click("Close")
 
-	// A scenario that the user leaves changes nothing more.
+	// When the user leaves a scenario, the cluster stays as it is, including the partition.
 	s.startScenario("Split the network")
 	s.begin()
 	s.step("left", "The outcome is unknown")
