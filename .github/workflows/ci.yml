@@ -27,10 +27,10 @@ jobs:
       - uses: actions/setup-python@v6
         with: {python-version: '3.11'}
       # GitHub sets the variable CI, so several checks fail if their tools are missing.
-      - name: Install the tools of the linters and the tests
+      - name: Install the tools of the linters
         run: |
           sudo apt-get update -q
-          sudo apt-get install -q -y --no-install-recommends haproxy postgresql shellcheck
+          sudo apt-get install -q -y --no-install-recommends shellcheck
           python3 -m pip install 'h11==0.16.*' 'mypy==2.3.*' 'ruff==0.16.*'
       - run: make lint test
 
