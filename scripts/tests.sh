@@ -39,8 +39,8 @@ base() {
 case ${1:-} in
 except)
   # shellcheck disable=SC2086
-  excluded=$(go list $2)
-  packages=$(go list -e -f '{{if or .TestGoFiles .XTestGoFiles .Error}}{{.ImportPath}}{{end}}' ./... | grep -vxF "$excluded")
+  excluded=$(go list -buildvcs=false $2)
+  packages=$(go list -buildvcs=false -e -f '{{if or .TestGoFiles .XTestGoFiles .Error}}{{.ImportPath}}{{end}}' ./... | grep -vxF "$excluded")
   go_test "$packages" "${@:3}"
   ;;
 shortened)
