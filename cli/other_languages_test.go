@@ -314,7 +314,7 @@ func TestOtherLanguages_BashEndsJobWhileStderrIsBlocked(t *testing.T) {
 	t.Parallel()
 	s := start(t, t.TempDir(), unusedAddress(t))
 	cutOff := renewalProxy(t, s, func(w http.ResponseWriter, r *http.Request, _ http.Handler) { respondOK(w, r) })
-	// The job fills stderr, which is read only after the end of the job has closed the other pipe.
+	// The job fills the pipe of stderr, which nobody reads until the job has ended.
 	c := startInteractive(t, []string{serversVariable + "=" + cutOff}, "bash", "-c", `
 dir=$1 && mkfifo "$dir/out" "$dir/err"
 ../docs/clients/lease.sh jobs/a 2 sh -c 'exec 3>"$0"; echo started >&3; exec yes >&2' "$dir/out" 2>"$dir/err" &

@@ -155,7 +155,9 @@ func TestAPI_AllServersSlow_ReceiveFewProbes(t *testing.T) {
 		if _, err := api.Acquire(t.Context(), acquireA); err != nil {
 			t.Error(err)
 		}
-		if n := probes.Load(); n == 0 || n > 2*2+3 { // two probes of each other server, and the vote
+		// The client probes each of the two other servers twice. It also sends one status request to
+		// each of the three servers, to learn which cluster they belong to.
+		if n := probes.Load(); n == 0 || n > 2*2+3 {
 			t.Errorf("the client sent %d status requests, want 1 to 7", n)
 		}
 	})

@@ -68,8 +68,8 @@ func TestReleasedLog_StateHashAndSnapshotBytesAreUnchanged(t *testing.T) {
 	}
 }
 
-// The released log contains every command, reason and refusal, and today's code encodes each
-// command to the same bytes. This test also fails if a stored string is reworded.
+// The released log contains every command, reason and refusal of its release, and today's code
+// encodes each command to the same bytes. This test also fails if a stored string is reworded.
 func TestReleasedLog_CoversEveryCommandAndReason(t *testing.T) {
 	m := fsm.New(fsm.Config{Fail: noFailure(t)})
 	seen := map[any]bool{}
@@ -107,7 +107,7 @@ func TestReleasedLog_CoversEveryCommandAndReason(t *testing.T) {
 	}
 }
 
-// The bytes of level 2 are stored data too. The expected values must never change.
+// Entries and snapshots with slots have been released, so their expected bytes must never change.
 func TestSlots_EntriesAndSnapshotsKeepTheirBytes(t *testing.T) {
 	reader := func(holder string) lease.Acquire {
 		return lease.Acquire{Name: "db", Holder: holder, RequestID: "r", TTL: time.Second, Wait: time.Second, LockDelay: time.Second, Slots: 2}

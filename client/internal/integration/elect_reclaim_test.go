@@ -12,7 +12,8 @@ import (
 	"leasehold/client/clienttest"
 )
 
-// A process is replaced by another with the same holder, but keeps running.
+// A process is replaced by another with the same holder, but keeps running. The old process must not
+// reclaim the lease, because the two processes would then replace each other forever.
 func TestElect_ReplacedProcessDoesNotReclaimItsLeaseBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.NewServer(t)
