@@ -20,7 +20,7 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	if err := l.requireSupport(bounded, c); err != nil {
+	if err := l.requireUpgradedMembers(bounded, c); err != nil {
 		return Outcome{}, err
 	}
 	if c.Wait > 0 {
@@ -33,7 +33,7 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	if out.Result.Waiter != nil { // An earlier attempt of this request is still queued.
+	if out.Result.Waiter != nil { // In rare cases, an earlier attempt of this request is still queued.
 		return l.leaveQueue(ctx, bounded, c)
 	}
 	return out, nil

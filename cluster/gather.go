@@ -9,7 +9,8 @@ import (
 	"leasehold/lease"
 )
 
-// This file decides which of the queued proposals form the proposer's next batch.
+// This file decides which of the queued proposals form the proposer's next batch. Usually that is
+// everything in the queue. Only waiters, groups and reclaims by token need the special cases here.
 
 // commitDelay is how long the proposer delays a batch that only adds waiters. See takeBatch.
 const commitDelay = 2 * time.Millisecond

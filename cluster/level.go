@@ -34,10 +34,10 @@ func (n *Node) stateLevel() (level int) {
 	return level
 }
 
-// requireSupport returns an error if a member runs a version that would not understand c.
-func (l *leadership) requireSupport(ctx context.Context, c lease.Command) error {
+// requireUpgradedMembers returns an error if a member runs a version that would not understand c.
+func (l *leadership) requireUpgradedMembers(ctx context.Context, c lease.Command) error {
 	err := l.node.checkSupport(ctx, lease.LevelOf(c))
-	return l.confirmIfOverLimit(ctx, err)
+	return l.confirmLeaderIfOverLimit(ctx, err)
 }
 
 // checkSupport returns a *LimitError unless every member understands the commands of a level. If the

@@ -33,9 +33,9 @@ func isOverLimit(err error) bool {
 	return ok
 }
 
-// confirmIfOverLimit returns err, unless err is a *LimitError and no majority confirms that this node is
-// still the leader. In that case it returns the error of the confirmation.
-func (l *leadership) confirmIfOverLimit(ctx context.Context, err error) error {
+// confirmLeaderIfOverLimit returns err, unless err is a *LimitError and no majority confirms that
+// this node is still the leader. In that case it returns the error of the confirmation.
+func (l *leadership) confirmLeaderIfOverLimit(ctx context.Context, err error) error {
 	if !isOverLimit(err) {
 		return err
 	}

@@ -17,25 +17,25 @@ func (w *workTimers) total() time.Duration { return w.store.sum() + w.apply.sum(
 // recent returns how long both steps take at present.
 func (w *workTimers) recent() time.Duration { return w.store.recent() + w.apply.recent() }
 
-// commitTimer measures the commit of one batch, for the metrics and for the watchdog.
-type commitTimer struct {
+// commitMeasurement measures the commit of one batch, for the metrics and for the watchdog.
+type commitMeasurement struct {
 	node       *Node
 	began      time.Time
 	workBefore time.Duration
 }
 
-func (pr *proposer) startCommitTimer() commitTimer {
-	return commitTimer{node: pr.node, began: time.Now(), workBefore: pr.node.work.total()}
+func (pr *proposer) measureCommit() commitMeasurement {
+	return commitMeasurement{node: pr.node, began: time.Now(), workBefore: pr.node.work.total()}
 }
 
-func (t commitTimer) proposalEnded(p *proposal) {
+func (m commitMeasurement) proposalEnded(p *proposal) {
 	if p.future != nil && p.err == nil {
-		t.node.cfg.Meter.Proposed(t.began.Sub(p.queued), time.Since(t.began))
+		m.node.cfg.Meter.Proposed(m.began.Sub(p.queued), time.Since(m.began))
 	}
 }
 
-func (t commitTimer) batchEnded(batch []*proposal) {
-	t.node.proposer.late.Note(batch[0].queued, t.node.work.total()-t.workBefore)
+func (m commitMeasurement) batchEnded(batch []*proposal) {
+	m.node.proposer.late.Note(batch[0].queued, m.node.work.total()-m.workBefore)
 }
 
 // stopwatch measures a step that runs on one goroutine at a time.

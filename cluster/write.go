@@ -41,7 +41,7 @@ func (l *leadership) write(ctx context.Context, p *proposal) (Outcome, error) {
 	l.node.proposer.propose(p)
 	out, err := l.awaitOutcome(ctx, p)
 	if err != nil {
-		return Outcome{}, l.confirmIfOverLimit(ctx, err)
+		return Outcome{}, l.confirmLeaderIfOverLimit(ctx, err)
 	}
 	return out, nil
 }

@@ -71,7 +71,7 @@ func (m *Machine) Apply(l *raft.Log) any {
 
 	m.mu.Lock()
 	r := m.table.Apply(e, c)
-	m.hashes.add(m.table)
+	m.hashes.add(m.table) // Nodes compare these hashes to detect that their tables differ.
 	m.mu.Unlock()
 
 	m.events.add(r)

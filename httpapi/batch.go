@@ -13,7 +13,7 @@ import (
 // batch executes several acquires, renewals and releases, each as if it were a separate request. If
 // one of these calls is refused, the other calls are not affected.
 func (s *Server) batch(c *call) (response, error) {
-	calls, err := decode.Batch(c.body, s.ttl)
+	calls, err := decode.Batch(c.body, s.ttlBounds)
 	if err != nil {
 		return response{}, err
 	}

@@ -34,7 +34,7 @@ func (s *Server) acquire(c *call) (response, error) {
 // acquireCommand turns a request into a command. It fails if the request is invalid, if its API key
 // does not cover the lease, or if the client has already disconnected.
 func (s *Server) acquireCommand(c *call) (lease.Acquire, error) {
-	cmd, err := decode.Acquire(c.body, s.ttl)
+	cmd, err := decode.Acquire(c.body, s.ttlBounds)
 	if err != nil {
 		return lease.Acquire{}, err
 	}
@@ -85,7 +85,7 @@ func requestID(c *call, inBody string) (string, error) {
 
 // renew handles POST /v1/renew.
 func (s *Server) renew(c *call) (response, error) {
-	cmd, err := decode.Renew(c.body, s.ttl)
+	cmd, err := decode.Renew(c.body, s.ttlBounds)
 	if err != nil {
 		return response{}, err
 	}

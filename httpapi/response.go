@@ -20,7 +20,7 @@ type response struct {
 	text   string                // a body that is sent as it is
 	stream func(*stream) error   // sends the events of a stream, and returns when the stream ends
 	encode func(io.Writer) error // writes a body that is too large to keep in memory
-	at     position
+	at     position              // the log position that the response reflects
 
 	contentType string // Content-Type; optional for text and stream, and ignored for body
 	retained    int    // number of bytes that encode keeps in memory until it returns

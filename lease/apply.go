@@ -8,7 +8,7 @@ package lease
 // reclaims its own lease.
 func (c Acquire) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
-	if t.involvesSlots(c, l) {
+	if t.involvesSlots(c, l) { // a lease with several holders; see slots.go
 		return c.applyWithSlots(t, e, l)
 	}
 	r := Result{Name: c.Name, Lease: l}
@@ -23,9 +23,9 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 	case c.Wait > 0:
 		return t.enqueue(e, r, c)
 	case l.State() == Cooling:
-		return r.refuse(e, refusal{err: ErrCooling, holder: c.Holder, explainedBy: l.Cooldown.Since})
+		return r.refuse(e, refusal{err: ErrCooling, requester: c.Holder, explainedBy: l.Cooldown.Since})
 	default:
-		return r.refuse(e, refusal{err: ErrHeld, holder: c.Holder, explainedBy: l.Grant.Token})
+		return r.refuse(e, refusal{err: ErrHeld, requester: c.Holder, explainedBy: l.Grant.Token})
 	}
 }
 
@@ -47,8 +47,8 @@ func (c Acquire) newGrant(e Entry) *Grant {
 		Value:     c.Value,
 		TTL:       c.TTL,
 		LockDelay: c.LockDelay,
-		Place:     e.Index,
-		Taken:     c.Wait == 0,
+		Place:     e.Index,     // the position that the request would have had in the queue
+		Taken:     c.Wait == 0, // needed only to replay old logs
 		GrantedAt: e.At,
 		RenewedAt: e.At,
 	}
@@ -108,7 +108,7 @@ func (t *Table) renew(e Entry, r Result, c Renew) Result {
 	r.Name = c.Name
 	r.Lease = l
 	if err := l.checkToken(c.Holder, c.Token); err != nil {
-		return t.refuseToken(e, r, refusal{err: err, holder: c.Holder, token: c.Token})
+		return t.refuseToken(e, r, refusal{err: err, requester: c.Holder, token: c.Token})
 	}
 	g := *l.Grant
 	g.Renewal = e.Index
@@ -149,7 +149,7 @@ func (c Release) apply(t *Table, e Entry) Result {
 		if ended.matches(c.Name, Released) && ended.Holder == c.Holder {
 			return r.alreadyEnded(ended)
 		}
-		return t.refuseToken(e, r, refusal{err: err, holder: c.Holder, token: c.Token})
+		return t.refuseToken(e, r, refusal{err: err, requester: c.Holder, token: c.Token})
 	}
 	r = t.end(e, r, Released)
 	return t.grantNext(e, r, l.Waiters)

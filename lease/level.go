@@ -20,8 +20,8 @@ func LevelOf(c Command) int { return c.level() }
 // versions without levels.
 func (t *Table) Level() int { return max(t.level, 1) }
 
-// raiseLevel records that the table has applied c.
-func (t *Table) raiseLevel(c Command) {
+// raiseFeatureLevel records that the table has applied c.
+func (t *Table) raiseFeatureLevel(c Command) {
 	if level := c.level(); level > t.Level() {
 		t.level = level
 	}

@@ -2,11 +2,11 @@ package lease
 
 // refusal describes why the table refuses a command. Its fields become a KindRefused event.
 type refusal struct {
-	err    error  // one of the errors in errors.go
-	holder string // the holder that the command names, if any
-	token  uint64 // the token that the command refers to, if any
-	// explainedBy is the index of an earlier entry that explains the refusal, such as the entry that
-	// made the live grant. It is 0 if there is no such entry.
+	err       error  // one of the errors in errors.go
+	requester string // the holder that the command names, if any
+	token     uint64 // the token that the command refers to, if any
+	// explainedBy is the index of an earlier entry that explains the refusal, or 0 if there is none. A
+	// token is also an index, so this field can be the token of the live grant.
 	explainedBy uint64
 }
 
@@ -14,7 +14,7 @@ type refusal struct {
 func (r Result) refuse(e Entry, why refusal) Result {
 	ev := newEvent(e, KindRefused, r.Name)
 	ev.Cause = why.err
-	ev.Holder = why.holder
+	ev.Holder = why.requester
 	ev.Token = why.token
 	ev.Other = why.explainedBy
 	r.Err = why.err
@@ -25,7 +25,7 @@ func (r Result) refuse(e Entry, why refusal) Result {
 // refuseEnded refuses the retry of an acquire whose grant has ended.
 func (r Result) refuseEnded(e Entry, ended *Ended) Result {
 	r.Ended = ended
-	return r.refuse(e, refusal{err: ErrRequestEnded, holder: ended.Holder, token: ended.Token, explainedBy: ended.Index})
+	return r.refuse(e, refusal{err: ErrRequestEnded, requester: ended.Holder, token: ended.Token, explainedBy: ended.Index})
 }
 
 // checkToken returns a refusal unless token is the live token of the lease and belongs to holder.

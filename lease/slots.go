@@ -134,7 +134,7 @@ func (c Acquire) applyWithSlots(t *Table, e Entry, l *Lease) Result {
 	switch {
 	case own != nil && !c.accepts(own.Name), queued != nil && queued.Slots != c.Slots:
 		// Without this case, a writer that reuses a request ID could be given a reader's grant.
-		return r.refuse(e, refusal{err: ErrOtherSlots, holder: c.Holder})
+		return r.refuse(e, refusal{err: ErrOtherSlots, requester: c.Holder})
 	case own != nil:
 		return Result{Name: own.Name, Lease: own, Replayed: true}
 	case queued != nil:
@@ -156,11 +156,11 @@ func (c Acquire) applyWithSlots(t *Table, e Entry, l *Lease) Result {
 	case c.Wait > 0:
 		return t.enqueue(e, r, c)
 	case l.Cooldown != nil:
-		return r.refuse(e, refusal{err: ErrCooling, holder: c.Holder, explainedBy: l.Cooldown.Since})
+		return r.refuse(e, refusal{err: ErrCooling, requester: c.Holder, explainedBy: l.Cooldown.Since})
 	case l.Grant != nil:
-		return r.refuse(e, refusal{err: ErrHeld, holder: c.Holder, explainedBy: l.Grant.Token})
+		return r.refuse(e, refusal{err: ErrHeld, requester: c.Holder, explainedBy: l.Grant.Token})
 	}
-	r = r.refuse(e, refusal{err: ErrHeld, holder: c.Holder})
+	r = r.refuse(e, refusal{err: ErrHeld, requester: c.Holder})
 	r.Events[0].Shared = true
 	return r.explain(t.whyNoSlot(c, l.Sharing))
 }

@@ -88,7 +88,7 @@ func (t *Table) Apply(e Entry, c Command) Result {
 	r := c.apply(t, e)
 	r.Entry = e
 	t.applied = e
-	t.raiseLevel(c)
+	t.raiseFeatureLevel(c)
 	return r
 }
 

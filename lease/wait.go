@@ -110,7 +110,7 @@ func (t *Table) refuseAbandon(e Entry, r Result, c Abandon, requeued *Waiter) Re
 		r.Ended = ended
 		granted = ended.Token
 	}
-	r = r.refuse(e, refusal{err: ErrNotQueued, holder: c.Holder, explainedBy: granted})
+	r = r.refuse(e, refusal{err: ErrNotQueued, requester: c.Holder, explainedBy: granted})
 	if requeued != nil {
 		r.Events[len(r.Events)-1].Place = requeued.Place
 	}

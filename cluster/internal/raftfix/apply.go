@@ -26,7 +26,9 @@ var errOtherTerm = errors.New("a command was proposed in an earlier term")
 // all. The caller should check the term first: if the log store rejects the entry, this node steps
 // down, which causes an election.
 func (s *Shim) ApplyInTerm(term uint64, command []byte) raft.ApplyFuture {
-	return s.raft.Load().ApplyLog(raft.Log{Data: command, Extensions: binary.BigEndian.AppendUint64(nil, term)}, 0)
+	const noTimeout = 0
+	entry := raft.Log{Data: command, Extensions: binary.BigEndian.AppendUint64(nil, term)}
+	return s.raft.Load().ApplyLog(entry, noTimeout)
 }
 
 // checkProposedTerms refuses entries that ApplyInTerm proposed for another term. It clears the

@@ -103,10 +103,10 @@ var bugs = [][]edit{
 `, `	if l.State() != Held {
 		ended := t.ended.byToken(c.Token)
 `},
-		{"lease/apply.go", `		return t.refuseToken(e, r, refusal{err: err, holder: c.Holder, token: c.Token})
+		{"lease/apply.go", `		return t.refuseToken(e, r, refusal{err: err, requester: c.Holder, token: c.Token})
 	}
 	r = t.end(e, r, Released)
-`, `		return t.refuseToken(e, r, refusal{err: ErrLost, holder: c.Holder, token: c.Token})
+`, `		return t.refuseToken(e, r, refusal{err: ErrLost, requester: c.Holder, token: c.Token})
 	}
 	r = t.end(e, r, Released)
 `},
