@@ -89,7 +89,7 @@ func counted(t *testing.T, config Config, nodes ...endpoint) (*Client, *costs) {
 }
 
 // confirming returns a leader that confirms that the servers in threeServers belong to its cluster. The
-// client then needs no vote to choose its cluster.
+// client then does not have to request the cluster ID from every server.
 func confirming(leader endpoint) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
 		resp, err := leader(r)

@@ -27,7 +27,7 @@ func TestCluster_InstallSnapshot_OvertakesOwnSnapshot(t *testing.T) {
 func overtakeSnapshot(t *testing.T, slowStep, dir string) {
 	var delay atomic.Int64
 	c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-		cfg.SnapshotThreshold, cfg.TrailingLogs = 1<<20, 4 // snapshots are taken below
+		cfg.SnapshotThreshold, cfg.TrailingLogs = 1<<20, 4 // no automatic snapshots; the test requests them
 		if dir != "" {
 			cfg.Disk = &disk.Folder{Path: filepath.Join(dir, cfg.ID), Logger: cfg.Logger}
 		}

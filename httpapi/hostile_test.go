@@ -2,7 +2,8 @@ package httpapi
 
 import "strings"
 
-// invalidRequests lists requests that must be rejected, each with the field that the error must name.
+// invalidRequests lists requests that must be rejected, each with the field, if any, that the error
+// must name.
 var invalidRequests = []struct {
 	name   string
 	method string

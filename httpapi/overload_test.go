@@ -36,7 +36,7 @@ func playOverload(t *testing.T) []recordedResponse {
 	defer occupyTurns(s)()
 	calls := everyCall()
 	calls["GET /v1/trace"] = ""
-	delete(calls, "GET /readyz")  // It has a code of its own.
+	delete(calls, "GET /readyz")  // It fails with its own error code.
 	delete(calls, "GET /metrics") // It would wait until the queue is empty.
 	for call, body := range calls {
 		x.record(s, request(call, body))

@@ -43,7 +43,7 @@ func checkField(t *testing.T, what, field string, err error) {
 	}
 }
 
-// Check enforces the limits of each field of an acquire, and its error names the field as the JSON
+// Check enforces the fixed limits of the fields of an acquire, and its error names the field as the JSON
 // API spells it.
 func TestAcquire_Check(t *testing.T) {
 	for _, tc := range []struct {

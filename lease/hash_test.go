@@ -7,8 +7,7 @@ import (
 	"leasehold/lease"
 )
 
-// TestTable_Hash_SeesEveryField ensures that two states that differ in any one
-// field have different hashes.
+// Each state in this test differs from the others in one detail, and must have a different hash.
 func TestTable_Hash_SeesEveryField(t *testing.T) {
 	type setup struct {
 		lead    lease.Lead

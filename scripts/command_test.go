@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The directory has a name that ps would escape, and the environment has no usable locale and no PATH.
+// The command must find its nodes although ps would escape the name of their directory, and although the
+// environment has no usable locale and no PATH.
 func TestInstalledProgram_RunsAndBreaksAClusterAlone(t *testing.T) {
 	c := newCluster(t)
 	home := shell{dir: filepath.Join(t.TempDir(), "Übung [3]")}
@@ -146,7 +147,7 @@ func TestCluster_KeepsFilesAndLinksWhoseNamesResembleANodes(t *testing.T) {
 	c.holdsOnly(t, files...)
 }
 
-// The closed pipe interrupts the command while it is starting the node.
+// Piping the command into `true` closes its output, which interrupts it while it is starting the node.
 func TestCluster_InterruptedStartDoesNotRestoreAHealedPartition(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0)

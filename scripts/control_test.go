@@ -173,7 +173,8 @@ func TestControl_ReportsANodeThatFailsToStart(t *testing.T) {
 	c.control(t, "n1", "start", "n2").expect(t, 409, "n2 exited during startup", "node.json")
 	c.control(t, "n1", "status", "n2").expect(t, 200, `"state":"dead"`)
 
-	// A command that was waiting for `stop` must not leave a node running.
+	// A start request may be blocked until a concurrent `stop` has finished, and must then fail. Running
+	// the request after `stop` simulates that.
 	c.do(t, "stop").expect(t, 0)
 	c.do(t, "control", "start", "n1").expect(t, 1, "the cluster has been stopped")
 	c.do(t, "control", "kill", "leader").expect(t, 1, "has no node leader")
@@ -181,7 +182,8 @@ func TestControl_ReportsANodeThatFailsToStart(t *testing.T) {
 	c.do(t, "control", "wipe", "n1").expect(t, 2, "invalid action")
 }
 
-// Every cluster has a node n2, and the environment of a node may name any cluster directory.
+// Every cluster has a node n2, and the environment of a node may name any cluster directory. Without
+// a check, a node could therefore kill the n2 of another cluster.
 func TestControl_RefusesANodeOfAnotherCluster(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0)

@@ -177,7 +177,8 @@ func TestControl_SwitchesTheModeAndKeepsDataProgramsAndFlags(t *testing.T) {
 	}
 	await(t, "the lease", func() bool { return strings.Contains(c.send(t, "n1", "GET", "/v1/leases/kept", "").body, "alice") })
 
-	// A switch that was waiting for `stop` must not start the nodes again.
+	// A switch to manual mode may be blocked until a concurrent `stop` has finished, and must then not
+	// start the nodes again. Running the switch after `stop` simulates that.
 	c.do(t, "stop").expect(t, 0)
 	c.do(t, "control", "manual", "n1").expect(t, 1, "the cluster has been stopped")
 }
