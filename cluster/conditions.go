@@ -42,7 +42,7 @@ const splitFor = responseTimeout / 4
 // splitAtReclaim splits a batch before the first reclaim that names the current token and follows
 // another proposal for the same lease. Once splitFor has passed since the proposals were taken, it
 // refuses such reclaims instead. The first part is never empty.
-func (pr *proposer) splitAtReclaim(batch []*proposal, taken time.Time) (first, rest []*proposal) {
+func (pr *proposer) splitAtReclaim(batch []*proposal, dequeuedAt time.Time) (first, rest []*proposal) {
 	if !slices.ContainsFunc(batch, reclaimsByToken) {
 		return batch, nil
 	}
@@ -51,7 +51,7 @@ func (pr *proposer) splitAtReclaim(batch []*proposal, taken time.Time) (first, r
 		if p.command != nil { // A barrier has no command.
 			name := lease.ChangedBy(p.command)
 			if changed[name] && reclaimsByToken(p) && pr.commandForLog(p).(lease.Acquire).Reclaim {
-				if time.Since(taken) < splitFor {
+				if time.Since(dequeuedAt) < splitFor {
 					return first, batch[i:]
 				}
 				p.finish(lease.Result{}, &Unavailable{NoQuorum, fmt.Sprintf("another request for %s was in flight", name)})

@@ -27,15 +27,15 @@ func (pr *proposer) batches(ctx context.Context) iter.Seq[[]*proposal] {
 			case <-ctx.Done():
 				return
 			}
-			taken := time.Now()
+			dequeuedAt := time.Now()
 			for len(rest) > 0 {
 				var batch []*proposal
-				batch, rest = pr.splitAtReclaim(rest, taken) // Usually, rest is now empty; see conditions.go.
+				batch, rest = pr.splitAtReclaim(rest, dequeuedAt) // Usually, rest is now empty; see conditions.go.
 				if !yield(batch) {
 					return
 				}
 			}
-			pr.noteBatch(time.Since(taken))
+			pr.noteBatch(time.Since(dequeuedAt))
 		}
 	}
 }

@@ -55,6 +55,7 @@ func (c Acquire) newGrant(e Entry) *Grant {
 }
 
 // putGranted stores a lease whose grant this entry has made, and adds the lease and its event to r.
+// r.Ended is nil unless the same entry has ended the previous grant.
 func (t *Table) putGranted(e Entry, r Result, granted *Lease) Result {
 	t.put(granted)
 	r.Events = append(r.Events, grantedEvent(e, granted, r.Ended))

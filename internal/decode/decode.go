@@ -39,7 +39,7 @@ var (
 )
 
 // Acquire reads the body of an acquire. RequestID is empty if the body has no request_id.
-func Acquire(body []byte, ttl strictjson.Bounds) (lease.Acquire, error) {
+func Acquire(body []byte, ttlBounds strictjson.Bounds) (lease.Acquire, error) {
 	var a lease.Acquire
 	err := strictjson.ReadObject(body, AcquireFields, func(r *strictjson.Reader, name string) (err error) {
 		switch name {
@@ -48,7 +48,7 @@ func Acquire(body []byte, ttl strictjson.Bounds) (lease.Acquire, error) {
 		case "holder":
 			a.Holder, err = checkedString(r, lease.CheckHolder)
 		case "ttl_ms":
-			a.TTL, err = millis(r, ttl)
+			a.TTL, err = millis(r, ttlBounds)
 		case "wait_ms":
 			a.Wait, err = millis(r, WaitBounds)
 		case "lock_delay_ms":
@@ -73,7 +73,7 @@ func Acquire(body []byte, ttl strictjson.Bounds) (lease.Acquire, error) {
 
 // Renew reads the body of a renewal. TTL is 0 if the body has no ttl_ms (an explicit 0 is out
 // of bounds), and Value is nil if the body has no value.
-func Renew(body []byte, ttl strictjson.Bounds) (lease.Renew, error) {
+func Renew(body []byte, ttlBounds strictjson.Bounds) (lease.Renew, error) {
 	var cmd lease.Renew
 	err := strictjson.ReadObject(body, RenewFields, func(r *strictjson.Reader, name string) (err error) {
 		switch name {
@@ -84,7 +84,7 @@ func Renew(body []byte, ttl strictjson.Bounds) (lease.Renew, error) {
 		case "token":
 			cmd.Token, err = r.Uint(AnyToken)
 		case "ttl_ms":
-			cmd.TTL, err = millis(r, ttl)
+			cmd.TTL, err = millis(r, ttlBounds)
 		case "value":
 			var value string
 			value, err = checkedString(r, lease.CheckValue)

@@ -58,14 +58,14 @@ type Call struct {
 
 // Batch reads the body of a batch. It returns an error only if the list itself is invalid. An
 // invalid call sets the Err field of its item.
-func Batch(body []byte, ttl strictjson.Bounds) (items []Call, err error) {
+func Batch(body []byte, ttlBounds strictjson.Bounds) (items []Call, err error) {
 	err = strictjson.ReadObject(body, BatchFields, func(r *strictjson.Reader, _ string) error {
-		return r.Texts(wire.MaxCalls, func(text []byte) { items = append(items, batchCall(text, ttl)) })
+		return r.Texts(wire.MaxCalls, func(text []byte) { items = append(items, batchCall(text, ttlBounds)) })
 	})
 	return items, err
 }
 
-func batchCall(text []byte, ttl strictjson.Bounds) (item Call) {
+func batchCall(text []byte, ttlBounds strictjson.Bounds) (item Call) {
 	item.Err = strictjson.ReadObject(text, CallFields, func(r *strictjson.Reader, call string) error {
 		if item.Kind != "" {
 			return r.Refuse("is a second call in the same object; put each call in its own object")
@@ -78,7 +78,7 @@ func batchCall(text []byte, ttl strictjson.Bounds) (item Call) {
 		switch call {
 		case "acquire":
 			var cmd lease.Acquire
-			cmd, err = Acquire(body, ttl)
+			cmd, err = Acquire(body, ttlBounds)
 			if cmd.RequestID == "" {
 				cmd.RequestID = "r-" + rand.Text()
 			}
@@ -88,7 +88,7 @@ func batchCall(text []byte, ttl strictjson.Bounds) (item Call) {
 			item.Name, item.Command = cmd.Name, cmd
 		case "renew":
 			var cmd lease.Renew
-			cmd, err = Renew(body, ttl)
+			cmd, err = Renew(body, ttlBounds)
 			item.Name, item.Command = cmd.Name, cmd
 		case "release":
 			var cmd lease.Release

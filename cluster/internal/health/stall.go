@@ -179,7 +179,8 @@ type LateBatches struct {
 	latest atomic.Pointer[lateBatch]
 }
 
-// Note is called when a batch has ended. Its first proposal was queued at the given time.
+// Note is called when a batch has ended. Its first proposal was queued at the given time, and work is
+// how long this node took to store and apply the batch.
 func (b *LateBatches) Note(queued time.Time, work time.Duration) {
 	b.count++
 	if work >= slowWork && time.Since(queued) >= replica.ResponseTimeout {
