@@ -137,7 +137,9 @@ func TestCrashScenario_ReplaysTheVotesThatTheNodesLogged(t *testing.T) {
 	if strings.Contains(verdict, "still follows") {
 		match(t, "rejecting vote request since we have a leader: from="+winner.Address, third.logFile())
 	}
-	p.waitForStatus(winner.ID + " is a candidate in term " + term)
+	// If two nodes compete for the term, the status may name either of them.
+	p.waitForStatus(" is a candidate in term " + term)
+	p.waitForText(".ballot .title", "Votes for "+winner.ID+" in term "+term)
 	p.checkAccessibility("a replayed election")
 	p.click("Next")
 

@@ -73,18 +73,20 @@ export const passes = (ballot, clusterThen) => grantsOf(ballot).some(({ returned
 
 /**
  * Returns the ballot that matters most at the time of the cluster: the latest vote of a node that is
- * still a candidate in that term, or else the latest pre-vote.
+ * still a candidate in that term, or else the latest pre-vote. If the recorded election had several
+ * candidates, the winner's vote takes precedence.
  * @param {Ballot[]} ballots
  * @param {Cluster} cluster
+ * @param {{node: string, term: number} | null} election
  */
-export function currentBallot(ballots, { t, nodes }) {
+export function currentBallot(ballots, { t, nodes }, election = null) {
   const open = ballots.filter((ballot) => {
     const node = nodes.find(({ id, presence }) => id === ballot.candidate && presence === 'up');
     const wanted = node?.role === 'candidate' ? node.term : node?.role === 'pre-candidate' ? node.term + 1 : NaN;
     return ballot.began <= t && ballot.term === wanted;
   });
   if (nodes.some((node) => isUp(node) && node.role === 'leader' && open.some((ballot) => ballot.term <= node.term))) return undefined;
-  return open.findLast((ballot) => !ballot.preVote) ?? open.at(-1);
+  return winningBallots(open, election).vote ?? open.findLast((ballot) => !ballot.preVote) ?? open.at(-1);
 }
 
 /**

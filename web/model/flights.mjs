@@ -123,7 +123,7 @@ function hides(a, b) {
 export function recordedFlights(recording, cluster) {
   const { t } = cluster;
   const x = (/** @type {number} */ time) => positionOf(recording, time);
-  const ballot = currentBallot(recording.ballots, cluster);
+  const ballot = currentBallot(recording.ballots, cluster, recording.election);
   return recording.messages.flatMap(/** @returns {Flight[]} */ (message) => {
     const { from, to, request, term, sent, arrived, replied, returned } = message;
     if (Number.isNaN(arrived)) {

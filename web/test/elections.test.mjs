@@ -135,6 +135,20 @@ test('after a split vote, the pre-vote for the next term is shown', () => {
   assert.deepEqual(shown.map(({ preVote, term }) => [preVote, term]), [[false, 3], [true, 4], [false, 4]]);
 });
 
+test('if two candidates compete for a term, the votes for the winner are shown', () => {
+  const nodes = fakeNodes(3);
+  const [n1, n2, n3] = nodes;
+  n1.become(900, 'follower');
+  win(n2, [n1], 1000, 3);
+  n3.become(1002, 'candidate');
+  n3.vote(1002.2, 3, 'n3');
+  n3.call(n1, request('request_vote', 3), [1002.5, 1004.5, 1005], false);
+  const { ballots, history, election } = recordingOf(pollAll(nodes, 2000));
+  const cluster = clusterAt(history, 1005.5);
+  assert.equal(currentBallot(ballots, cluster).candidate, 'n3', 'the losing candidate began last');
+  assert.equal(currentBallot(ballots, cluster, election).candidate, 'n2');
+});
+
 test('competing pre-votes do not make an election look like a fast failover', () => {
   const nodes = failover();
   for (const [i, node] of [nodes[2], nodes[3], nodes[4], nodes[0]].entries()) node.call(nodes[i ? 0 : 4], request('pre_vote', 3), [1941 + i / 10]);

@@ -197,7 +197,7 @@ export class ClusterView {
     const { shown: history, recording } = player;
     const { card, indexes } = logsCard({
       history, cluster, width, height, first, narrow: app.layout.narrow,
-      ballot: recording ? currentBallot(recording.ballots, cluster) : standingBallot(history, cluster),
+      ballot: recording ? currentBallot(recording.ballots, cluster, recording.election) : standingBallot(history, cluster),
       replication: replicationOf(history, cluster, recording?.messages),
       scripted: Boolean(app.run?.scenario.manual),
       paper: app.run?.paper,
