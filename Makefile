@@ -2,7 +2,7 @@
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 SEEDS ?= 2000
-LAST_RELEASE := ff365442
+README_RELEASES := e4756f96 ff365442
 SOLUTIONS := examples/exercises/solutions
 
 # Some tools drop the permission to execute when they unpack a ZIP file.
@@ -167,10 +167,10 @@ check-clients: build
 	scripts/client-python.sh test
 	scripts/client-typescript.sh test
 
-# The programs in the READMEs of the last release must work with the current packages.
+# The programs in the READMEs of the recent releases must work with the current packages.
 check-readmes: build
-	scripts/client-python.sh readme $(LAST_RELEASE)
-	scripts/client-typescript.sh readme $(LAST_RELEASE)
+	for release in $(README_RELEASES); do \
+	scripts/client-python.sh readme $$release && scripts/client-typescript.sh readme $$release || exit; done
 
 check-conformance:
 	scripts/clients.sh

@@ -11,7 +11,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # The version is pinned here and not in go.mod, so that users of the module never download the tool.
 tool=golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
-(($#)) || set -- ff365442 0e9b3058 096eb61 1e8649c
+(($#)) || set -- e4756f96 ff365442 0e9b3058 096eb61 1e8649c
 
 work=$(mktemp -d)
 trap 'rm -rf -- "$work"' EXIT

@@ -76,6 +76,6 @@ func TestAPIDiff_FailsOnlyOnIncompatibleChanges(t *testing.T) {
 func TestAPIDiff_WithoutHistory_FailsOnlyInCI(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, "scripts/apidiff.sh")
-	r.run(t, "scripts/apidiff.sh").expect(t, 0, "NOT CHECKED", "ff365442", "0e9b3058", "096eb61", "1e8649c", "git fetch --unshallow")
+	r.run(t, "scripts/apidiff.sh").expect(t, 0, "NOT CHECKED", "e4756f96", "ff365442", "0e9b3058", "096eb61", "1e8649c", "git fetch --unshallow")
 	r.run(t, "env", "CI=true", "scripts/apidiff.sh").expect(t, 1, "NOT CHECKED")
 }

@@ -28,6 +28,7 @@ var releases = []struct {
 	{commit: "096eb61"},
 	{commit: "0e9b3058"},
 	{commit: "ff365442", hasSlots: true},
+	{commit: "e4756f96", hasSlots: true},
 }
 
 // releasesVariable names a directory with prebuilt binaries, called leasehold-COMMIT.
