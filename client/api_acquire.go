@@ -73,7 +73,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	if err != nil {
 		return wire.Grant{}, err
 	}
-	r.requestID, r.wait = a.RequestID, wait
+	r.requestID, r.name, r.wait = a.RequestID, a.Name, wait
 	r.matches = matchJSON(func(g wire.Grant) bool { return asksFor(a, g.Name) && g.Holder == a.Holder && g.Token != 0 })
 	if a.WaitMillis == 0 {
 		r.batchKey = "acquire"
@@ -107,7 +107,6 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	api.sawGrant(g.Name, g.ClusterID, g.Token)
 	api.sawRefusal(a.Name, err)
 	if refused, ok := errors.AsType[*Error](err); ok {
-		refused.otherAttemptOpen = refused.otherAttemptOpen || state.overlapped.Load()
 		translateUnknownSlots(a, refused)
 	}
 	return g, err

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"leasehold/httpapi/wire"
 )
@@ -190,12 +191,18 @@ func (api *API) awaitVote(ctx context.Context) bool {
 		return true
 	}
 	p.mu.Lock()
-	vote := api.joinPollLocked(&p.vote, voteTimeout, func(responded bool) {
+	vote := api.joinPollLocked(&p.vote, max(api.attemptTimeout, DefaultTryTimeout), func(responded bool) {
 		p.voted = true
 		p.settled = p.settled || responded && p.origin.cluster != ""
 	})
+	var impatient <-chan time.Time
+	if p.voted { // No server has responded to the last vote, perhaps because a proxy drops status requests.
+		impatient = time.After(voteTimeout)
+	}
 	p.mu.Unlock()
 	select {
+	case <-impatient:
+		return true
 	case <-vote.done:
 		return p.listToConfirm() == "" // false if Close has cancelled the vote
 	case <-ctx.Done():

@@ -100,7 +100,7 @@
 //	api_acquire.go  API.acquire                         build the request
 //	retry.go        call, API.retry                     contact the servers in turn
 //	hedge.go        API.hedgedAttempt                   ask who leads if a server is silent
-//	send.go         hedge.attempt … API.roundTrip       follow a redirect, check the cluster, send
+//	send.go         API.attempt … API.roundTrip         follow a redirect, check the cluster, send
 //
 // The comments use these terms:
 //
@@ -114,6 +114,6 @@
 //     replaced, the client leaves it and moves to the new cluster; see cluster_pin.go.
 //
 // Then read deadline.go, which decides when a holder must stop, and renewer.go. On a first reading,
-// skip the files that handle special cases: batch.go (concurrent calls), longwait.go (long waits),
-// and cluster_pin.go and poll.go (other clusters).
+// skip the files that handle special cases: batch.go (concurrent calls), longwait.go and
+// waitcheck.go (waits), and cluster_pin.go and poll.go (other clusters).
 package client

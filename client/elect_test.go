@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"leasehold/httpapi/wire"
 )
 
 func TestClient_Elect_KeepsTheErrorOfItsFunction(t *testing.T) {
@@ -74,8 +72,8 @@ func TestClient_Elect_ReportsUnreachableServers(t *testing.T) {
 	for _, held := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			waits := func(r *http.Request) (*http.Response, error) {
-				if r.URL.Path == "/livez" {
-					return reply(wire.Live{Live: true})
+				if isLookup(r) {
+					return reply(stillQueued)
 				}
 				return hang(r)
 			}

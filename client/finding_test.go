@@ -191,3 +191,56 @@ func TestClient_FirstServerIsAForeignFollower_ItsLeaderGetsNoRequest(t *testing.
 		}
 	})
 }
+
+// Two proxies lead to the same node, or to the leader and to a follower whose redirect cannot be followed.
+func TestAPI_OneOfTwoProxiesHangs_TheOtherServesPromptly(t *testing.T) {
+	for _, followerFirst := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &trio{grants: newGrants()}
+			var hangs, hasAnswered atomic.Bool
+			via := func(node string) endpoint {
+				return func(r *http.Request) (*http.Response, error) {
+					r = r.Clone(r.Context())
+					r.URL.Host = node
+					return c.RoundTrip(r)
+				}
+			}
+			second := func(r *http.Request) (*http.Response, error) {
+				if followerFirst && hangs.Load() && (r.URL.Path == "/v1/status" || !hasAnswered.Swap(true)) {
+					return via("n1:1")(r)
+				}
+				return via("n0:1")(r)
+			}
+			nodes := network{"p:1": replaced(&hangs, via("n0:1"), hang), "q:1": second}
+			api := nodes.client(t, Config{Servers: []string{"p:1", "q:1"}, DisableDiscovery: true})
+			defer api.Close()
+			if _, err := api.Lease(t.Context(), "x", Linearizable); err != nil {
+				t.Fatal(err)
+			}
+			hangs.Store(true)
+			if _, err := api.Acquire(within(t, time.Second), acquireA); err != nil {
+				t.Errorf("follower first: %v: the acquire returned %v, want a grant through the second proxy", followerFirst, err)
+			}
+		})
+	}
+}
+
+func TestAPI_SlowLinks_VoteOnceAndChooseTheMajority(t *testing.T) {
+	for _, rtt := range []time.Duration{500 * time.Millisecond, 1200 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			foreign := grantsOf("c2")
+			api := network{
+				"x:1": slowBy(rtt, notConfirming("c2", inCluster("c2", foreign.RoundTrip))),
+				"a:1": slowBy(rtt, leaderOf("c1", 1)), "b:2": slowBy(rtt, followerOf("http://a:1")),
+			}.client(t, Config{Servers: []string{"x:1", "a:1", "b:2"}})
+			defer api.Close()
+			if g, err := api.Acquire(t.Context(), acquireA); err != nil || g.ClusterID != "c1" || !api.pin.isSettled() {
+				t.Fatalf("round trip %v: got a grant of %q (%v), want c1 and a settled pin", rtt, g.ClusterID, err)
+			}
+			begun := time.Now()
+			if _, err := api.Lease(t.Context(), "x", Linearizable); err != nil || time.Since(begun) != rtt {
+				t.Errorf("a read returned %v after %v, want one round trip of %v", err, time.Since(begun), rtt)
+			}
+		})
+	}
+}

@@ -68,7 +68,11 @@ func counted(t *testing.T, config Config, nodes ...endpoint) (*Client, *costs) {
 			if r.URL.Path == "/v1/cluster" {
 				return reply(wire.Cluster{Members: []wire.Member{}})
 			}
-			spent.add(r.URL.Path, r.URL.Host)
+			if isLookup(r) {
+				spent.add("/v1/requests", r.URL.Host)
+			} else {
+				spent.add(r.URL.Path, r.URL.Host)
+			}
 			return node(r)
 		}
 	}
@@ -251,20 +255,29 @@ func queueing(node endpoint) endpoint {
 		if r.URL.Path == "/v1/acquire" {
 			return hang(r)
 		}
-		return node(r)
+		resp, err := node(r)
+		if err == nil && isLookup(r) {
+			queued, _ := reply(stillQueued)
+			resp.Body = queued.Body
+		}
+		return resp, err
 	}
 }
 
-func TestClient_WaitersAtAHealthyLeader_ShareChecksAndSendNoProbe(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, spent := counted(t, Config{}, queueing(confirming(leaderOf("c1", 1))), following(0), following(0))
-		for i := range 10 {
-			go c.Acquire(t.Context(), fmt.Sprint("x", i), AcquireOptions{Wait: Forever})
-			time.Sleep(time.Millisecond)
-		}
-		time.Sleep(time.Minute)
-		spent.expect(t, map[string]int{"/v1/acquire 1": 10, "/livez 1": 30, "dial 1": 11})
-	})
+func TestClient_WaitersAtAHealthyLeader_TakeTurnsAndAreSentOnce(t *testing.T) {
+	for waiters, lookups := range map[int]int{1: 30, 5: 150, 200: 598} {
+		synctest.Test(t, func(t *testing.T) {
+			c, spent := counted(t, Config{}, queueing(confirming(leaderOf("c1", 1))), following(0), following(0))
+			for i := range waiters {
+				go c.Acquire(t.Context(), fmt.Sprint("x", i), AcquireOptions{Wait: Forever})
+			}
+			time.Sleep(time.Minute)
+			got := spent.take()
+			if got["/v1/acquire 1"] != waiters || got["dial 1"] != waiters+1 || total(got, "/v1/requests") != lookups || total(got, "/v1/status") > 0 {
+				t.Errorf("%d waiters caused %v; want one acquire each, one further dial, %d lookups and no probe", waiters, got, lookups)
+			}
+		})
+	}
 }
 
 // The first server belongs to another cluster and runs an older version. It does not check the client's
@@ -431,4 +444,71 @@ func TestClient_ShortOfProcessorTime_StillLeavesAFrozenLeader(t *testing.T) {
 			}
 		})
 	}
+}
+
+// inTerm adds a term to the responses of a node.
+func inTerm(term uint64, node endpoint) endpoint {
+	return func(r *http.Request) (*http.Response, error) {
+		resp, err := node(r)
+		if err == nil {
+			resp.Header.Set("X-Leasehold-Term", fmt.Sprint(term))
+		}
+		return resp, err
+	}
+}
+
+// The new leader is so busy that the holder repeats its renewal, and sends final renewals to all servers.
+func TestClient_NewLeaderIsSlow_HolderDoesNotDialTheFrozenLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var frozen atomic.Bool
+		leads := confirming(leaderOf("c1", 1))
+		busy := func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/status" {
+				return leads(r)
+			}
+			return slowBy(2900*time.Millisecond, leads)(r)
+		}
+		c, spent := counted(t, Config{},
+			replaced(&frozen, inTerm(1, leads), hang),
+			replaced(&frozen, following(0), inTerm(2, busy)),
+			replaced(&frozen, following(0), inTerm(2, following(1))))
+		l := mustAcquire(t, c, "x", AcquireOptions{})
+		frozen.Store(true)
+		spent.take()
+		time.Sleep(DefaultTTL)
+		if got := spent.take(); l.Err() != nil || got["dial 1"] != 0 || got["/v1/renew 2"] < 2 {
+			t.Errorf("the lease has the error %v, and the client caused %v; want repeated renewals, but no dial of the first node", l.Err(), got)
+		}
+	})
+}
+
+func TestClient_LeaderThatWasSlowBefore_GetsNoProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, spent := counted(t, Config{}, slowBy(time.Second, confirming(leaderOf("c1", 1))), following(0), following(0))
+		mustAcquire(t, c, "x", AcquireOptions{})
+		spent.take()
+		time.Sleep(time.Minute)
+		if got := spent.take(); total(got, "") != got["/v1/renew 1"] {
+			t.Errorf("the client caused %v, want only renewals", got)
+		}
+	})
+}
+
+func TestServerList_RefreshesMembersOnlyForAnUnfamiliarLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		list, err := newServerList(Config{Servers: []string{"a:1", "b:1"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, step := range []struct {
+			after  time.Duration
+			leader string
+			want   bool
+		}{{time.Second, "a", true}, {time.Second, "b", false}, {time.Second, "new", true}, {time.Second, "new", false}, {time.Minute, "b", true}} {
+			time.Sleep(step.after)
+			if got := list.shouldRefreshMembers("http://" + step.leader + ":1"); got != step.want {
+				t.Errorf("step %d: a response of %s causes a refresh: %v, want %v", i, step.leader, got, step.want)
+			}
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"slices"
@@ -54,10 +55,7 @@ func (api *API) hedgedAttempt(ctx context.Context, server string, r request, fai
 	h := &hedge{api: api, request: r, outcomes: make(chan outcome), waitsAt: []string{server}}
 	firstCtx, cancelFirst := api.attemptContext(ctx, r)
 	defer cancelFirst()
-	delay := hedgeDelay(firstCtx)
-	if r.pace != nil {
-		delay = min(delay, r.pace.lateAfter)
-	}
+	delay := api.untilLate(firstCtx, r)
 	begun, result := time.Now(), make(chan outcome)
 	late := time.AfterFunc(delay, func() { result <- h.run(ctx, begun, cancelFirst, failures) })
 	o := h.attempt(firstCtx, server)
@@ -67,6 +65,25 @@ func (api *API) hedgedAttempt(ctx context.Context, server string, r request, fai
 	}
 	h.outcomes <- o
 	return <-result
+}
+
+// attempt makes one attempt at a server, which the caller has added to h.waitsAt.
+func (h *hedge) attempt(ctx context.Context, server string) outcome {
+	o := h.api.attempt(ctx, server, h.request, h.move)
+	h.move(o.server, "")
+	return o
+}
+
+// untilLate returns after how long the first attempt of a request is late. A leader that was slow a moment
+// ago gets more time, because probes and copies would only add to its load.
+func (api *API) untilLate(ctx context.Context, r request) time.Duration {
+	deadline, _ := ctx.Deadline()
+	usual := min(hedgeDelay(ctx), cmp.Or(r.lateAfter, hedgeAfter))
+	delay := max(usual, min(2*api.servers.lastResponseTime(), time.Until(deadline)/2))
+	if r.pace != nil {
+		return min(delay, r.pace.lateAfter)
+	}
+	return delay
 }
 
 // hedgeDelay returns after how long a request is late. The delay is shorter if ctx has little time left.
@@ -109,11 +126,6 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 			if h.request.notIdempotent || ctx.Err() != nil {
 				continue
 			}
-			if wait := h.request.untilLate(); wait > 0 {
-				begun = time.Now().Add(wait)
-				next.Reset(wait)
-				continue
-			}
 			if wait := h.untilOwnDelayEnds(ctx, begun); wait > 0 {
 				next.Reset(min(wait, h.probePause(time.Since(begun))))
 				continue
@@ -121,7 +133,7 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 			switch {
 			case askAll:
 				askAll = false
-				for _, server := range h.api.servers.order() {
+				for _, server := range h.api.servers.alternatives() {
 					h.start(ctx, server)
 				}
 			case !h.start(ctx, h.api.servers.currentLeader()): // another call may have found the leader
@@ -203,7 +215,7 @@ func (h *hedge) move(from, to string) bool {
 // leader for all calls, and sends a server that can serve this request to answers. The probe continues
 // after the call has ended, because cancelling a request closes its connection.
 func (h *hedge) probe(answers chan<- string) {
-	api, others := h.api, h.api.servers.order()
+	api, others := h.api, h.api.servers.alternatives()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	api.mu.Lock()
@@ -228,29 +240,26 @@ func (h *hedge) probe(answers chan<- string) {
 	}()
 }
 
-// askForLeader returns the leader that a server names. If the server names none, askForLeader returns the
-// server itself for a request that needs no leader, and "" otherwise.
+// askForLeader returns where to send the request according to one server, or "" if that server is of no use.
 func (h *hedge) askForLeader(ctx context.Context, server string) string {
 	api := h.api
 	v := api.fetchStatus(ctx, server, probeTimeout)
 	switch {
 	case v.err != nil, !api.pin.observe(server, v.origin) && api.pin.isSettled():
-	case v.status.Leader != nil && h.waitsAtNode(v.status.Leader.ID):
-	case v.leader != "" && api.servers.checkRedirect(server, v.leader, *api.key.Load()) == nil:
-		api.servers.setLeader(v.leader)
-		return v.leader
-	case !h.request.leaderOnly:
+		return ""
+	case v.leader == "" && h.request.leaderOnly:
+		return ""
+	case !api.isKnownServer(v.leader):
+		// The leader's own address may be unreachable. The server may be a load balancer, or else redirects.
 		return server
 	}
-	return ""
+	api.servers.foundLeader(v.leader, v.term)
+	return v.leader
 }
 
-// waitsAtNode reports whether an attempt waits at a node, which the client may know by another address
-// than its peers do.
-func (h *hedge) waitsAtNode(id string) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.api.mu.Lock()
-	defer h.api.mu.Unlock()
-	return id != "" && slices.ContainsFunc(h.waitsAt, func(server string) bool { return h.api.linkLocked(server).node == id })
+// isKnownServer reports whether a server is given, or has ever responded.
+func (api *API) isKnownServer(server string) bool {
+	api.mu.Lock()
+	defer api.mu.Unlock()
+	return api.servers.isGiven(server) || api.links[server] != nil && api.links[server].responses > 0
 }

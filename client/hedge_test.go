@@ -59,7 +59,7 @@ func TestAPI_FirstServerPaused_DelaysACallOnlyBriefly(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g, paused := newGrants(), new(atomic.Int64)
 				api := network{"a:1": func(r *http.Request) (*http.Response, error) {
-					if r.URL.Path != "/v1/status" && r.URL.Path != "/livez" {
+					if r.URL.Path != "/v1/status" && !isLookup(r) {
 						paused.Add(1)
 					}
 					return hang(r)
@@ -156,9 +156,9 @@ func TestAPI_AllServersSlow_ReceiveFewProbes(t *testing.T) {
 			t.Error(err)
 		}
 		// The client probes each of the two other servers twice. It also sends one status request to
-		// each of the three servers, to learn which cluster they belong to.
-		if n := probes.Load(); n == 0 || n > 2*2+3 {
-			t.Errorf("the client sent %d status requests, want 1 to 7", n)
+		// each of the three servers in each of two votes, to learn which cluster they belong to.
+		if n := probes.Load(); n == 0 || n > 2*2+2*3 {
+			t.Errorf("the client sent %d status requests, want 1 to 10", n)
 		}
 	})
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -11,64 +10,56 @@ import (
 	"leasehold/lease"
 )
 
-// A connection waits for at most Config.MaxRequestWait, the limit. But a server keeps a request in
-// the queue until the latest deadline of all connections with that request ID. So a longer wait
-// keeps its position by sending the same request on a second connection before the first wait ends:
+// A waiting acquire is sent again, with the same request ID, for two reasons. One copy waits for at most
+// Config.MaxRequestWait, the limit. And a check may raise a doubt that the copy still waits at the leader;
+// see waitcheck.go. A server keeps a request in the queue as long as any of its copies waits, so the client
+// keeps its position by opening the next copy before it closes the previous copy:
 //
-//	first   ├─────────────── limit ───────────────┤ closed by the client
-//	second                              ├─overlap─┼────────── limit ─── …
+//	previous  ├─────────────── limit ───────────────┤ closed by the client
+//	current                               ├─overlap─┼────────── limit ─── …
 //
-// One call of exchangeOverlapping waits at one server, and is called an exchange. It has two
-// states:
+// A waiter has two states:
 //
-//	          the wait of the connection is about to end
+//	          the wait of the copy is about to end, or is in doubt
 //	single ─────────────────────────────────────────────▶ overlapping
 //	       ◀─────────────────────────────────────────────
-//	          the second connection has lasted for the overlap, or either connection fails
+//	          the current copy has lasted for the overlap, or either copy fails
 //
 // These races are possible:
 //
-//   - The lease is granted. The server reports the grant on every connection, and replays it to a
-//     connection that arrives later. The first success ends the exchange. Closing the other
-//     connection is safe, because the request has left the queue. Even a server of an older version
-//     keeps the grant, because it takes back only a grant that it could not deliver.
-//   - The second connection fails, for example at a limit on connections. The first connection
-//     still holds the position, so the second is retried. If no retry succeeds in time, the first
-//     ends with wait_timeout, and [Client.Acquire] joins the end of the queue under a new request
-//     ID.
-//   - The first connection fails. The second connection takes over.
-//   - The leader changes. Both connections fail, and the exchange returns the later failure. The
-//     call retries at the next leader with the same request ID and the remaining wait, up to
-//     the limit, like any other retry.
-//   - The server fails its health check just as the next connection is due. The check covers the
-//     whole exchange, so that connection cannot begin a new check and prolong the wait.
-//   - The caller's context ends. Both connections are closed, and the exchange waits for their
-//     goroutines, so no request begins after the call has returned. A grant on either connection is
-//     withdrawn by its request ID; see [API.Withdraw].
-//   - The process is paused for the whole overlap. The position is lost, as if the second
-//     connection had failed.
+//   - The lease is granted. The server reports the grant to every copy, and replays it to a copy that
+//     arrives later. The first success ends the wait. Closing the other copy is safe, because the
+//     request has left the queue. Even a server of an older version keeps the grant, because it takes
+//     back only a grant that it could not deliver.
+//   - The current copy fails, for example at a limit on connections. The previous copy may still hold
+//     the position, so it stays open, and another copy follows after a backoff. If none succeeds in time,
+//     the previous copy ends with wait_timeout, and [Client.Acquire] joins the end of the queue under a
+//     new request ID.
+//   - The current copy is refused, and the previous copy is in doubt. The refusal ends the call, because
+//     the previous copy may never get a response.
+//   - The previous copy fails. The current copy takes over.
+//   - The leader steps down. Both copies fail, and the call retries at the next leader like any other.
+//   - The caller's context ends. Both copies are closed, and the waiter waits for their goroutines, so no
+//     request begins after the call has returned. A grant to either copy is withdrawn by its request ID;
+//     see [API.Withdraw].
+//   - The process is paused for the whole overlap. The position is lost, as if the current copy had failed.
 
-// Both connections are open for the overlap, or for half of the limit if that is shorter. A leader
+// Both copies are open for the overlap, or for half of the limit if that is shorter. A leader
 // needs at most 2 s to queue a request or to refuse it, which determines the lowest limit.
 const (
 	overlap        = 5 * time.Second
 	minRequestWait = 4 * time.Second
 )
 
-// waitState is the state of a wait under one request ID, shared by all its connections.
+// waitState is the state of a wait under one request ID, shared by all its copies.
 type waitState struct {
 	// wait is the total time to wait.
 	wait time.Duration
-	// overlapped is set once a second connection was opened. From then on, the request may have
-	// been granted on one connection even if it was refused on the other.
-	overlapped atomic.Bool
-	// wasQueued is set if the call was interrupted while it waited at a healthy server.
-	wasQueued atomic.Bool
+	// wasQueued is set if the call was interrupted while it waited at a responsive leader.
+	wasQueued bool
 	// leftInQueue is set if a server has sent a waiting request away, as a former leader does. The new
 	// leader keeps the position of such a request for a while.
 	leftInQueue atomic.Bool
-	// lateAt is when the request will be late, unless its server passes another health check.
-	lateAt atomic.Pointer[time.Time]
 }
 
 // waitMillis returns a wait in milliseconds, limited to the maximum for one HTTP request.
@@ -77,162 +68,113 @@ func waitMillis(wait time.Duration) int64 { return roundUp(min(wait, lease.MaxWa
 // exchangeWaiting wraps [API.exchange] for a request that joins the queue.
 func (api *API) exchangeWaiting(ctx context.Context, server, target string, r request) outcome {
 	begun := time.Now()
-	healthy, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	go func() { cancel(api.monitor(healthy, server, r.waitState)) }()
-	send := func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) }
-	var o outcome
-	if r.waitLeft() > api.maxRequestWait {
-		o = exchangeOverlapping(healthy, r, api.maxRequestWait, send)
-	} else {
-		o = send(healthy)
-	}
-	// A server that cannot queue a request responds with an error, and a silent server fails its
-	// health check. A request that stayed open for this long was therefore in the queue.
-	switch {
-	case time.Since(begun) <= healthInterval+healthTimeout:
-	case ctx.Err() != nil && o.verdict == unknownEffect:
-		r.waitState.wasQueued.Store(true)
-	case o.status == http.StatusTemporaryRedirect, o.status >= 500:
+	o := api.exchange(ctx, server, target, r)
+	// A server that cannot queue a request says so quickly.
+	sentAway := o.status == http.StatusTemporaryRedirect || o.status >= 500
+	if sentAway && time.Since(begun) > checkValidity {
 		r.waitState.leftInQueue.Store(true)
 	}
 	return o
 }
 
-// waitConn is one connection of a long wait.
-type waitConn struct {
+// waitCopy is one copy of a waiting request. The zero value stands for no copy.
+type waitCopy struct {
 	outcome chan outcome // has a buffer of one
 	close   context.CancelFunc
-	// extendAt is when to open the next connection. It is zero if this connection covers the whole
-	// wait.
-	extendAt time.Time
+	server  *atomic.Value // where the copy waits, which a redirect changes
+	sentAt  time.Time
+	inDoubt bool
 }
 
-// exchangeOverlapping keeps a request in the queue by overlapping calls of send.
-func exchangeOverlapping(ctx context.Context, r request, limit time.Duration, send func(context.Context) outcome) outcome {
-	bothOpen := min(overlap, limit/2)
-	var conns sync.WaitGroup
-	defer conns.Wait()
+// waiter coordinates the copies of one waiting request. Only the caller's goroutine uses it.
+type waiter struct {
+	api               *API
+	request           request
+	current, previous waitCopy
+	sendNext          <-chan time.Time // fires when the next copy is due
+	overlapEnds       <-chan time.Time
+	leader            leaderView
+	failures          *failureLog
+	tasks             sync.WaitGroup // the goroutines of the copies and of the checks
+}
+
+// waitingAttempt is like [API.hedgedAttempt], but for a request that joins the queue.
+func (api *API) waitingAttempt(ctx context.Context, server string, r request, failures *failureLog, outage *outageTimer) outcome {
+	w := &waiter{api: api, request: r, failures: failures}
+	defer w.tasks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	open := func() waitConn {
-		ctx, cancel := context.WithCancel(ctx)
-		c := waitConn{outcome: make(chan outcome, 1), close: cancel}
-		if r.waitLeft() > limit {
-			c.extendAt = time.Now().Add(limit - bothOpen)
-		}
-		conns.Go(func() {
-			defer cancel()
-			c.outcome <- send(ctx)
-		})
-		return c
-	}
-	first := open()
-	var earlier *outcome // the latest failure of a connection that reached the server
-	for failures := 0; ; {
-		if o, ended := first.awaitExtension(ctx); ended {
-			if o.verdict == noEffect && earlier != nil {
-				return *earlier // more informative, and the request may still be queued
-			}
-			return o
-		}
-		r.waitState.overlapped.Store(true)
-		second := open()
+	check := api.nextCheck()
+	w.send(ctx, server)
+	w.tasks.Go(func() { api.keepChecking(ctx, r) })
+	for retries := 0; ; {
 		select {
-		case o := <-first.outcome:
-			if o.status == http.StatusOK {
+		case o := <-w.current.outcome:
+			failures.add(o)
+			isFinal := o.verdict == definitive && (o.err == nil || w.previous.inDoubt)
+			if isFinal || w.previous.outcome == nil {
+				r.waitState.wasQueued = ctx.Err() != nil && !w.current.inDoubt && time.Since(w.leader.seenAt) < checkValidity
 				return o
 			}
-			first, failures = second, 0
-			if o.verdict != noEffect {
-				earlier = &o
-			}
-		case o := <-second.outcome:
-			if o.status == http.StatusOK {
+			w.current, w.previous = w.previous, waitCopy{}
+			w.sendNext = time.After(pauseAfter(o, retries))
+			retries++
+		case o := <-w.previous.outcome:
+			if o.verdict == definitive && o.err == nil {
 				return o
 			}
-			first.extendAt = time.Now().Add(backoff(failures))
-			failures++
-		case <-time.After(bothOpen):
-			first.close()
-			first, failures = second, 0
-		}
-	}
-}
-
-// awaitExtension waits until the next connection must be opened, or until c has ended.
-func (c waitConn) awaitExtension(ctx context.Context) (_ outcome, ended bool) {
-	if !c.extendAt.IsZero() {
-		select {
-		case o := <-c.outcome:
-			return o, true
-		case <-time.After(time.Until(c.extendAt)):
-			if ctx.Err() == nil {
-				return outcome{}, false
-			}
-		}
-	}
-	return <-c.outcome, true
-}
-
-// A server sends nothing while a request waits in its queue, which looks the same as a server that
-// is paused or unreachable. The client therefore checks the health of a server while requests wait
-// there. Detecting a failure takes at most healthInterval + healthTimeout, which is less than the
-// time for which the next leader keeps a queue position. The first check comes sooner, because the
-// server may have been paused from the start. A waiting request is late only while a check is late.
-const (
-	healthInterval = 2 * time.Second
-	healthTimeout  = 2 * time.Second
-)
-
-var errUnhealthy = errors.New("the server has stopped responding")
-
-// healthCheck is one request that checks a server, for all requests that wait there.
-type healthCheck struct {
-	begun  time.Time
-	done   chan struct{}
-	passed bool // set before done is closed
-}
-
-// monitor returns errUnhealthy when the server fails a health check, or nil when ctx ends.
-func (api *API) monitor(ctx context.Context, server string, state *waitState) error {
-	since := time.Now()
-	state.lateAt.Store(new(since.Add(hedgeAfter + minProbePause)))
-	for due := since.Add(hedgeAfter); sleep(ctx, time.Until(due)); {
-		check := api.joinHealthCheck(server, since)
-		select {
+			failures.add(o)
+			w.previous = waitCopy{}
+		case <-w.sendNext:
+			w.send(ctx, server)
+		case <-w.overlapEnds:
+			w.closePrevious()
+			retries = 0
 		case <-check.done:
-		case <-ctx.Done():
-			return nil
+			if check.foundLeader() {
+				server = check.server
+				outage.reset()
+			} else {
+				outage.reportIfDue(func() error { return outcomeUnknown(server, check.err) })
+			}
+			if w.doubts(check) {
+				w.current.inDoubt = true
+				w.send(ctx, server)
+			}
+			check = check.next
 		}
-		if !check.passed {
-			return errUnhealthy
-		}
-		since, due = check.begun, check.begun.Add(healthInterval)
-		state.lateAt.Store(new(due.Add(hedgeAfter)))
 	}
-	return nil
 }
 
-// joinHealthCheck returns the latest check of a server if it began after since, and starts a check otherwise.
-func (api *API) joinHealthCheck(server string, since time.Time) *healthCheck {
-	api.mu.Lock()
-	defer api.mu.Unlock()
-	l := api.linkLocked(server)
-	if l.health == nil || !l.health.begun.After(since) {
-		check, ctx := &healthCheck{begun: time.Now(), done: make(chan struct{})}, api.shared
-		l.health = check
-		go func() {
-			defer close(check.done)
-			check.passed = api.ping(ctx, server) || ctx.Err() != nil // Close does not end a wait
-		}()
+// send opens the next copy.
+func (w *waiter) send(ctx context.Context, server string) {
+	w.closePrevious()
+	if w.current.outcome != nil { // That copy may be granted, whatever happens to the next.
+		w.failures.unknown = outcomeUnknown(w.current.server.Load().(string), context.DeadlineExceeded)
 	}
-	return l.health
+	ctx, cancel := w.api.attemptContext(ctx, w.request)
+	c := waitCopy{outcome: make(chan outcome, 1), close: cancel, server: new(atomic.Value), sentAt: time.Now()}
+	c.server.Store(server)
+	follow := func(_, leader string) bool {
+		c.server.Store(leader)
+		return true
+	}
+	w.tasks.Go(func() {
+		defer cancel()
+		c.outcome <- w.api.attempt(ctx, server, w.request, follow)
+	})
+	limit := w.api.maxRequestWait
+	bothOpen := min(overlap, limit/2)
+	w.previous, w.current = w.current, c
+	w.overlapEnds, w.sendNext = time.After(bothOpen), nil
+	if w.request.waitLeft() > limit {
+		w.sendNext = time.After(limit - bothOpen)
+	}
 }
 
-// ping reports whether a server sends any response, and does not belong to another cluster.
-func (api *API) ping(ctx context.Context, server string) bool {
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
-	defer cancel()
-	return api.exchange(ctx, server, server+"/livez", get("/livez", nil)).err == nil
+func (w *waiter) closePrevious() {
+	if w.previous.outcome != nil {
+		w.previous.close()
+		w.previous = waitCopy{}
+	}
 }

@@ -5,10 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"net/http/httptrace"
 	"slices"
+	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +15,8 @@ import (
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
 )
+
+func isLookup(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/v1/requests/") }
 
 // waitServer records the connections of a waiting request, and lets a test decide their responses.
 type waitServer struct {
@@ -26,7 +27,7 @@ type waitServer struct {
 	mu         sync.Mutex // guards what follows
 	requests   []wire.AcquireRequest
 	open, most int
-	lookups    int
+	lookups    int // while no connection was open
 }
 
 func (s *waitServer) serve(r *http.Request) (*http.Response, error) {
@@ -34,6 +35,9 @@ func (s *waitServer) serve(r *http.Request) (*http.Response, error) {
 		if r.URL.Query().Has("name") {
 			s.mu.Lock()
 			defer s.mu.Unlock()
+			if s.open > 0 {
+				return reply(stillQueued)
+			}
 			s.lookups++
 			return reply([]wire.Request{})
 		}
@@ -60,6 +64,7 @@ func (s *waitServer) serve(r *http.Request) (*http.Response, error) {
 
 var (
 	longGrant   = wire.Grant{Name: "x", Holder: "h", Token: 7}
+	stillQueued = []wire.Request{{Name: "x", Holder: "h", State: "queued"}}
 	waitTimeout = wire.Problem{Status: 409, Code: "wait_timeout"}
 )
 
@@ -204,7 +209,7 @@ func TestClient_Acquire_LongWait_RejoinsIfItCannotExtend(t *testing.T) {
 	})
 }
 
-// With the lowest limit, a new connection is due at the very moment when a health check fails. It
+// With the lowest limit, a new connection is due at the very moment when a check of the wait is late. It
 // must not prolong the wait at the paused server, because the next leader keeps the position for
 // only 5 s. The order of the two events is random, so the test repeats them.
 func TestClient_Acquire_LongWait_LeavesAPausedServerInTime(t *testing.T) {
@@ -218,11 +223,14 @@ func TestClient_Acquire_LongWait_LeavesAPausedServerInTime(t *testing.T) {
 					if r.URL.Path == "/v1/acquire" || paused() {
 						return hang(r)
 					}
-					return reply(wire.Live{Live: true})
+					return reply(stillQueued)
 				},
 				"b:1": func(r *http.Request) (*http.Response, error) {
 					if r.URL.Path == "/v1/status" || !paused() {
 						return reply(wire.Problem{Status: 503, Code: "no_leader"})
+					}
+					if isLookup(r) {
+						return reply([]wire.Request{})
 					}
 					return reply(longGrant)
 				},
@@ -230,26 +238,9 @@ func TestClient_Acquire_LongWait_LeavesAPausedServerInTime(t *testing.T) {
 			defer c.Close()
 			c.api.maxRequestWait = minRequestWait
 			mustAcquire(t, c, "x", AcquireOptions{Wait: time.Minute})
-			if took := time.Since(begun) - pausedAfter; took < 0 || took > healthInterval+healthTimeout {
-				t.Fatalf("the client reached the next server %v after the pause, want at most %v", took, healthInterval+healthTimeout)
+			if took := time.Since(begun) - pausedAfter; took < 0 || took > checkValidity {
+				t.Fatalf("the client reached the next server %v after the pause, want at most %v", took, checkValidity)
 			}
 		})
-	}
-}
-
-func TestAPI_HealthCheck_KeepsItsConnection(t *testing.T) {
-	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
-		respondJSON(w, http.StatusOK, wire.Live{Live: true})
-	})
-	var connections atomic.Int32
-	api := dial(t, f.URL)
-	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{ConnectStart: func(string, string) { connections.Add(1) }})
-	for range 5 {
-		if !api.ping(ctx, f.URL) {
-			t.Error("the health check failed")
-		}
-	}
-	if n := connections.Load(); n != 1 {
-		t.Errorf("5 health checks opened %d connections, want 1", n)
 	}
 }

@@ -11,8 +11,11 @@ import (
 
 const (
 	// voteTimeout is how long a server may take to report its status. A server does that without
-	// contacting other nodes, so a server that takes longer is paused or unreachable.
-	voteTimeout = 400 * time.Millisecond
+	// contacting other nodes, so a server that takes longer is paused or unreachable. On a slow link, a
+	// vote instead lasts slowVoteFactor times as long as its first response took, because the other
+	// servers may need further round trips for a new TLS connection.
+	voteTimeout    = 400 * time.Millisecond
+	slowVoteFactor = 4
 	// voteGrace is how long a vote continues once the missing responses can at most cause a tie.
 	voteGrace = 30 * time.Millisecond
 	// memberProbeTimeout is how long a member may stay silent before it counts as gone.
@@ -52,7 +55,8 @@ func (api *API) joinPollLocked(field **poll, timeout time.Duration, decide func(
 	go func() {
 		defer close(started.done)
 		defer cancel()
-		responded := api.askAll(ctx, known, timeout)
+		isVote := field == &p.vote
+		responded := api.askAll(ctx, known, timeout, isVote)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		*field = nil
@@ -65,23 +69,27 @@ func (api *API) joinPollLocked(field **poll, timeout time.Duration, decide func(
 
 // askAll passes the status of every server to the pin, and reports whether any server has named its
 // cluster. A vote does not wait for servers that cannot change its result.
-func (api *API) askAll(ctx context.Context, servers []string, timeout time.Duration) (responded bool) {
+func (api *API) askAll(ctx context.Context, servers []string, timeout time.Duration, isVote bool) (responded bool) {
 	statuses := make(chan serverStatus, len(servers))
 	for _, server := range servers {
 		go func() { statuses <- api.fetchStatus(ctx, server, timeout) }()
 	}
-	var grace <-chan time.Time
+	var end <-chan time.Time
+	begun := time.Now()
 	for pending := len(servers) - 1; pending >= 0; pending-- {
 		select {
 		case v := <-statuses:
+			if took := time.Since(begun); isVote && v.err == nil && end == nil {
+				end = time.After(max(voteTimeout, slowVoteFactor*took) - took)
+			}
 			if v.err == nil && v.origin.cluster != "" {
 				responded = true
 				api.pin.observeStatus(v)
 			}
 			if api.pin.hasWinner(pending) {
-				grace = time.After(voteGrace)
+				end = time.After(voteGrace)
 			}
-		case <-grace:
+		case <-end:
 			return responded
 		}
 	}
@@ -94,6 +102,7 @@ type serverStatus struct {
 	leader string // base URL of the leader according to the server, or "" if it knows none
 	status wire.Status
 	origin origin
+	term   uint64
 	err    error
 }
 
@@ -110,7 +119,7 @@ func (api *API) fetchStatus(ctx context.Context, server string, timeout time.Dur
 }
 
 func (api *API) parseStatus(server string, res response) serverStatus {
-	v := serverStatus{server: server, origin: res.origin}
+	v := serverStatus{server: server, origin: res.origin, term: res.term}
 	v.err = json.Unmarshal(res.body, &v.status)
 	if v.status.Role == "leader" || res.gateway && v.status.Leader != nil {
 		v.leader = server

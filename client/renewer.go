@@ -364,7 +364,7 @@ type renewalBatch struct {
 func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatch) {
 	for len(due) > 0 {
 		var later []*Lease
-		b, bytes := &renewalBatch{renewer: r, jitter: rand.Float64(), pace: pace{lateAfter: hedgeAfter, probePause: maxProbePause}}, 0
+		b, bytes := &renewalBatch{renewer: r, jitter: rand.Float64(), pace: pace{lateAfter: math.MaxInt64, probePause: maxProbePause}}, 0
 		for i, l := range due {
 			// Each lease adds at most this to the body: {"name":"…","token":18446744073709551615},
 			if bytes += len(l.name) + 41; len(b.leases) == lease.MaxRenewals || bytes > maxBatchBytes {

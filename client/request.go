@@ -25,8 +25,8 @@ type request struct {
 	batchKey string
 	// got504 is set once a server has responded to an attempt with 504 (outcome unknown).
 	got504 bool
-	// requestID is the ID of an acquire. It is copied into errors.
-	requestID string
+	// requestID and name identify an acquire. The ID is copied into errors.
+	requestID, name string
 	// notIdempotent forbids a retry after an attempt whose outcome is unknown.
 	notIdempotent bool
 	// wait is how long the server may wait before it responds, and [API.retry] sets waitUntil from
@@ -39,6 +39,8 @@ type request struct {
 	waitState *waitState
 	// deadline limits all attempts together.
 	deadline time.Time
+	// lateAfter, unless it is 0, shortens the time after which the request is late; see hedge.go.
+	lateAfter time.Duration
 	// leaderOnly is set if only the leader can serve the call, so a server that serves it is the
 	// leader.
 	leaderOnly bool
@@ -104,14 +106,6 @@ func (r request) waitLeft() time.Duration {
 		return 0
 	}
 	return max(time.Until(r.waitUntil), 0)
-}
-
-// untilLate returns how long a request that waits at a healthy server is still not late; see [API.monitor].
-func (r request) untilLate() time.Duration {
-	if r.waitState == nil || r.waitState.lateAt.Load() == nil {
-		return 0
-	}
-	return time.Until(*r.waitState.lateAt.Load())
 }
 
 // httpRequest returns the request for a URL. An empty key is not sent.

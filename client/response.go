@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -25,7 +26,7 @@ type response struct {
 	status   int
 	location string
 	origin   origin
-	node     string // ID of the node that has responded, if the response names it
+	term     uint64 // the server's Raft term, or 0
 	listed   bool   // the server has confirmed the list of servers in the request
 	gateway  bool   // the server is a gateway
 	closed   bool   // the server has closed the connection
@@ -55,9 +56,10 @@ func readResponse(resp *http.Response, err error) (response, error) {
 }
 
 func newResponse(resp *http.Response, body []byte) response {
+	term, _ := strconv.ParseUint(resp.Header.Get("X-Leasehold-Term"), 10, 64) // a proxy may drop the header
 	return response{
 		status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body),
-		listed: resp.Header.Get(listedHeader) == "true", closed: resp.Close, node: resp.Header.Get("X-Leasehold-Node"), body: body,
+		listed: resp.Header.Get(listedHeader) == "true", closed: resp.Close, term: term, body: body,
 		gateway: resp.Header.Get(gatewayHeader) == "true",
 	}
 }

@@ -23,7 +23,7 @@ import (
 //	roundTrip  checks that the server may be contacted, adds the API key, and does the HTTP request
 //
 // Two kinds of requests start further down. A request for one particular server follows no redirect
-// and starts at dispatch. Health checks start at exchange, and probes and polls at roundTrip.
+// and starts at dispatch. Probes and polls start at roundTrip.
 
 // balancerAttempts limits how often a request is sent to the same address in one round, if the client
 // may not follow its redirect. A load balancer that picks a node for each request may pick the leader
@@ -32,10 +32,9 @@ const balancerAttempts = 8
 
 // attempt sends a request to one server, and follows a redirect to the leader. It follows at most
 // one redirect: a second redirect means that leadership is moving, and the call retries in the next
-// round. ctx limits this attempt only; see [API.attemptContext].
-func (h *hedge) attempt(ctx context.Context, server string) outcome {
-	api, r := h.api, h.request
-	defer func() { h.move(server, "") }()
+// round. ctx limits this attempt only; see [API.attemptContext]. follow may forbid the redirect.
+func (api *API) attempt(ctx context.Context, server string, r request, follow func(from, to string) bool) outcome {
+	begun := time.Now()
 	o, redirected := api.dispatch(ctx, server, server+r.path, r), false
 	for sent := 1; o.err == nil && o.status == http.StatusTemporaryRedirect; sent++ {
 		leader, target, ok := o.redirectTarget(server + r.path)
@@ -45,7 +44,7 @@ func (h *hedge) attempt(ctx context.Context, server string) outcome {
 		redirected = true
 		err := api.servers.checkRedirect(server, leader, *api.key.Load())
 		if err == nil {
-			if h.move(server, leader) {
+			if follow(server, leader) {
 				api.servers.setLeader(leader)
 				server = leader
 				o = api.dispatch(ctx, server, target, r)
@@ -67,7 +66,11 @@ func (h *hedge) attempt(ctx context.Context, server string) outcome {
 	case r.leaderOnly && o.verdict != definitive:
 		api.servers.setLeader(server)
 	case r.leaderOnly:
-		api.servers.leaderResponded(server)
+		took := time.Since(begun)
+		if r.waitState != nil {
+			took = 0 // the time in the queue says nothing about the server's speed
+		}
+		api.servers.leaderResponded(server, o.term, took)
 		api.discoverMembers(server)
 	}
 	return o
@@ -81,9 +84,9 @@ func redirectRefused(server, leader string, why error) *Error {
 	}}
 }
 
-// dispatch passes a request to [API.exchange], either directly, as part of a batch, or as a wait
-// that may need several connections. It does not classify the response. If there is no response,
-// the outcome has an error, and its verdict says whether the request may have had an effect.
+// dispatch passes a request to [API.exchange], either directly, as part of a batch, or as a wait. It
+// does not classify the response. If there is no response, the outcome has an error, and its verdict
+// says whether the request may have had an effect.
 func (api *API) dispatch(ctx context.Context, server, target string, r request) outcome {
 	if err := ctx.Err(); err != nil { // a batch would be sent despite the ended context
 		return api.notSent(server, err)
@@ -167,9 +170,6 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 		res, err = readResponse(hc.Do(req))
 	}
 	ended(res)
-	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
-		err = errUnhealthy
-	}
 	switch {
 	case err != nil && conn.neverConnected(err, api.tracesConns):
 		return api.notSent(server, err)
@@ -186,11 +186,9 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 
 // link is what all calls know about one server. The API's mutex guards it.
 type link struct {
-	node      string       // ID of the node that responded last
-	responses int          // number of responses so far
-	idle      int          // estimated number of idle connections
-	probing   bool         // a probe is in flight
-	health    *healthCheck // the latest health check, or nil
+	responses int  // number of responses so far
+	idle      int  // estimated number of idle connections
+	probing   bool // a probe is in flight
 }
 
 func (api *API) linkLocked(server string) *link {
@@ -225,9 +223,6 @@ func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Cli
 		api.mu.Lock()
 		defer api.mu.Unlock()
 		if res.status != 0 {
-			if !res.gateway { // a gateway can fail while the node behind it still responds
-				l.node = res.node
-			}
 			l.responses++
 			l.idle++
 		}

@@ -39,9 +39,14 @@ type serverList struct {
 	discoveredFrom string
 	// leader is the base URL of the server that last responded as the leader, or that another
 	// server named as the leader. It is empty while unknown, and need not be a given server.
-	leader      string
-	respondedAt time.Time // when a leader last responded
-	respondedBy string    // the leader that responded at that time
+	leader       string
+	respondedAt  time.Time     // when a leader last responded
+	respondedBy  string        // the leader that responded at that time
+	term         uint64        // the term of that response
+	responseTime time.Duration // how long that response took
+	// deposed is a former leader that was silent when the client learned of its successor, at deposedAt.
+	deposed   string
+	deposedAt time.Time
 	// newLeader is closed and replaced when a server other than respondedBy responds as the leader.
 	newLeader chan struct{}
 }
@@ -167,14 +172,48 @@ func (s *serverList) setLeader(server string) {
 }
 
 // leaderResponded records that the server has served a request that only a leader can serve.
-func (s *serverList) leaderResponded(server string) {
+func (s *serverList) leaderResponded(server string, term uint64, took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leader, s.respondedAt = server, time.Now()
+	s.term, s.responseTime = term, took
 	if server != s.respondedBy {
 		close(s.newLeader)
 		s.respondedBy, s.newLeader = server, make(chan struct{})
 	}
+}
+
+// lastResponseTime returns how long the leader took for its latest response.
+func (s *serverList) lastResponseTime() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.responseTime
+}
+
+// foundLeader records that a late request has found the leader of a term at this server.
+func (s *serverList) foundLeader(server string, term uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.leader = server
+	if s.term != 0 && term > s.term && server != s.respondedBy {
+		s.deposed, s.deposedAt = s.respondedBy, time.Now()
+		s.moveToEndLocked(s.deposed)
+	}
+}
+
+// deposedTime is for how long late requests avoid a deposed leader.
+const deposedTime = 10 * time.Second
+
+// alternatives returns the servers to which a late request may turn. It omits a deposed leader, because every
+// request to a frozen node costs a new connection. If that node leads again, the others will name it.
+func (s *serverList) alternatives() []string {
+	order := s.order()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.deposed == s.leader || time.Since(s.deposedAt) > deposedTime {
+		return order
+	}
+	return slices.DeleteFunc(order, func(server string) bool { return server == s.deposed })
 }
 
 // nextLeader returns a channel that is closed when a new leader has responded to a call.
@@ -199,6 +238,10 @@ func (s *serverList) failed(server string) {
 	if s.leader == server {
 		s.leader = ""
 	}
+	s.moveToEndLocked(server)
+}
+
+func (s *serverList) moveToEndLocked(server string) {
 	if i := slices.Index(s.ranked, server); i >= 0 {
 		s.ranked = append(slices.Delete(s.ranked, i, i+1), server)
 	}
@@ -213,7 +256,7 @@ func (s *serverList) forgetLeader() {
 }
 
 const (
-	// discoveryInterval is how often the same leader is asked for the members. discoveryDelay is
+	// discoveryInterval is how often a familiar leader is asked for the members. discoveryDelay is
 	// the time before the first request, and the minimum between any two requests. Short-lived
 	// clients rarely need the members.
 	discoveryInterval = time.Minute
@@ -241,7 +284,9 @@ func (s *serverList) shouldRefreshMembers(leader string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	since := time.Since(s.discoveredAt)
-	if s.onlyGiven || since < discoveryDelay || leader == s.discoveredFrom && since < discoveryInterval {
+	// An ordinary failover causes no request, because the whole fleet would send it at the worst moment.
+	isFamiliar := leader == s.discoveredFrom || s.discoveredFrom != "" && slices.Contains(s.ranked, leader)
+	if s.onlyGiven || since < discoveryDelay || isFamiliar && since < discoveryInterval {
 		return false
 	}
 	s.discoveredAt, s.discoveredFrom = time.Now(), leader

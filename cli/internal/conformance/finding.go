@@ -15,10 +15,14 @@ func (t *trial) startFinder() *driver {
 	nodes := t.cluster.followersFirst()
 	slices.Reverse(nodes)
 	d := t.startDriverOn(t.newNetwork(nodes), t.config.Driver, command{})
-	if !d.findsLeader {
-		t.skip(`the reply to open does not contain "finds_leader":true`)
-	}
+	d.skipUnlessFinder()
 	return d
+}
+
+func (d *driver) skipUnlessFinder() {
+	if !d.findsLeader {
+		d.t.skip(`the reply to open does not contain "finds_leader":true`)
+	}
 }
 
 func firstRequest(t *trial) {
@@ -77,6 +81,46 @@ func deadConnections(t *trial) {
 	d.network.inject("all open connections go silent, but new connections work", func(r request) fate { return fate{swallow: r.dialed.Before(forgotten)} })
 	t.awaitFault(d.network, "renewal")
 	g.mustLast(shortTTL, "When a request is late and its server has been silent since, close the idle connections to that server, and repeat the renewal on a new connection.")
+}
+
+const ruleCheckWait = "A side request may reach another node than the wait. So look up the waiting request every 2 s, and send it again if it is not queued or the leader has changed."
+
+// waitBehindBalancer gives the client only the address of a TCP load balancer. The first connection leads to
+// the leader, and all later connections lead to a follower.
+func waitBehindBalancer(t *trial) {
+	nodes := t.cluster.followersFirst()
+	n, next := t.newNetwork(nodes), t.cluster.leader()
+	balancer := n.newProxy(func() (target *node) {
+		target, next = next, nodes[0]
+		return target
+	})
+	balancer.serve()
+	d := t.launchDriver(t.config.Driver, command{}, "LEASEHOLD_SERVER="+balancer.address)
+	d.network = n
+	d.skipUnlessFinder()
+	rival, id, position := startWaiting(d, longTTL)
+	t.sleep(time.Second)
+	copies := len(n.sent("acquire"))
+	t.sleep(5 * time.Second)
+	if more := len(n.sent("acquire")) - copies; more > 1 {
+		t.failf("The client repeated its acquire %d times during a healthy wait, and each copy costs a log entry. %s", more, ruleCheckWait)
+	}
+	t.cluster.pause(t.cluster.leader())
+	t.story.Notef("cluster", "%s is the new leader", t.cluster.leader().ID)
+	mustKeepPosition(d, rival, id, position, 7*time.Second, ruleCheckWait)
+}
+
+func waitOnDeadConnection(t *trial) {
+	d := t.startFinder()
+	rival, id, _ := startWaiting(d, longTTL)
+	d.network.inject("the connection of the wait goes silent", once(func(r request) bool { return r.succeeded("acquire") }, fate{swallow: true}))
+	t.rivalReleases(rival)
+	t.awaitFault(d.network, "waiting acquire")
+	r, ok := d.await(8*time.Second, id)
+	if !ok {
+		t.failf("The lease was granted, but the client still waits on a dead connection. %s", ruleCheckWait)
+	}
+	d.accept(r).release()
 }
 
 func overloadedLeader(t *trial) {

@@ -65,12 +65,20 @@ var mistakes = []struct {
 		"event_stream.go", "append(s.entry, ev); ev.More {", "append(s.entry, ev); false {",
 	},
 	{
-		"does not notice a paused node while it waits", "waiter-leader-paused", "request /livez",
-		"longwait.go", "api.ping(ctx, server) || ctx.Err() != nil", "ctx != nil",
+		"does not notice a paused node while it waits", "waiter-leader-paused", "look up the request",
+		"longwait.go", "if w.doubts(check) {", "if false {",
+	},
+	{
+		"trusts a new leader that finds its request queued", "waiter-behind-balancer", "the leader has changed",
+		"waitcheck.go", "case before.seenAt.IsZero():", "case true:\nreturn false\ncase before.seenAt.IsZero():",
+	},
+	{
+		"ignores the state of its waiting request", "waiter-dead-connection", "still waits on a dead connection",
+		"waitcheck.go", "case c.err == nil && ", "case false && ",
 	},
 	{
 		"does not overlap long waits", "long-wait", "on a second connection",
-		"longwait.go", "if r.waitLeft() > api.maxRequestWait {", "if false {",
+		"longwait.go", "if w.request.waitLeft() > limit {", "if false {",
 	},
 	{
 		"forgets a cancelled acquire", "cancel-race", "release its grant",

@@ -63,10 +63,7 @@ func (t *trial) newNetwork(nodes []*node) *network {
 	n := &network{t: t, story: t.story, upstream: &http.Transport{DisableKeepAlives: true, DisableCompression: true}, healed: make(chan struct{})}
 	var pairs []string
 	for _, target := range nodes {
-		l, err := process.Listen()
-		t.must(err, "choose a port for a proxy")
-		p := &proxy{network: n, node: target, address: l.Addr().String(), listener: l}
-		t.onCleanup(p.close)
+		p := n.newProxy(func() *node { return target })
 		n.proxies = append(n.proxies, p)
 		t.cluster.proxies[target] = append(t.cluster.proxies[target], p)
 		pairs = append(pairs, target.Address, p.address)
@@ -76,6 +73,14 @@ func (t *trial) newNetwork(nodes []*node) *network {
 		p.serve()
 	}
 	return n
+}
+
+func (n *network) newProxy(choose func() *node) *proxy {
+	l, err := process.Listen()
+	n.t.must(err, "choose a port for a proxy")
+	p := &proxy{network: n, choose: choose, address: l.Addr().String(), listener: l}
+	n.t.onCleanup(p.close)
+	return p
 }
 
 // servers returns the value of LEASEHOLD_SERVER for a client that uses this network.

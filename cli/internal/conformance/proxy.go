@@ -13,22 +13,27 @@ import (
 	"time"
 )
 
-// proxy stands for one node in a network. Only the trial's goroutine opens and closes it.
+// proxy stands for one node in a network, or for a load balancer. Only the trial's goroutine opens and
+// closes it.
 type proxy struct {
 	network  *network
-	node     *node
+	choose   func() *node // returns the node for a new connection
 	address  string
 	listener net.Listener
 	server   *http.Server
 }
 
-// dialedKey is the context key for the time at which a connection was accepted.
-type dialedKey struct{}
+// These are the context keys for the time at which a connection was accepted, and for its node.
+type (
+	dialedKey struct{}
+	nodeKey   struct{}
+)
 
 func (p *proxy) serve() {
 	p.server = &http.Server{Handler: p, ErrorLog: log.New(io.Discard, "", 0)}
 	p.server.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
 		p.network.dials.Add(1)
+		ctx = context.WithValue(ctx, nodeKey{}, p.choose())
 		return context.WithValue(ctx, dialedKey{}, time.Now())
 	}
 	go p.server.Serve(p.listener) // ends with close
@@ -69,11 +74,12 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	if err != nil {
 		return
 	}
-	r := &request{at: time.Now(), node: p.node, method: in.Method, uri: in.RequestURI, header: in.Header.Clone(), body: body}
+	r := &request{at: time.Now(), method: in.Method, uri: in.RequestURI, header: in.Header.Clone(), body: body}
 	r.dialed = in.Context().Value(dialedKey{}).(time.Time)
+	r.node = in.Context().Value(nodeKey{}).(*node)
 	r.parse(in.URL.Path)
 	defer p.network.finish(r, false)
-	// The story omits health checks and other reads, which would hide the requests that matter.
+	// The story omits probes and other reads, which would hide the requests that matter.
 	notef := func(string, ...any) {}
 	if r.op != "" {
 		subject := r.String()
@@ -161,7 +167,7 @@ func (n *network) forward(ctx context.Context, r *request) (*http.Response, erro
 	out.Header.Del("Connection")
 	if list := out.Header.Get("X-Leasehold-Servers"); list != "" {
 		for _, p := range n.proxies { // a leader knows only the addresses of the nodes
-			list = strings.ReplaceAll(list, p.address, p.node.Address)
+			list = strings.ReplaceAll(list, p.address, p.choose().Address)
 		}
 		out.Header.Set("X-Leasehold-Servers", list)
 	}

@@ -68,6 +68,8 @@ func Scenarios() []Scenario {
 		{Level: 3, Name: "first-request", run: firstRequest, About: "a client starts with one request on one connection"},
 		{Level: 3, Name: "acquire-leader-paused", run: acquireAtPausedLeader, About: "an acquire leaves a paused leader soon, with few requests"},
 		{Level: 3, Name: "dead-connections", run: deadConnections, About: "a lease survives idle connections that have gone silent"},
+		{Level: 3, Name: "waiter-behind-balancer", run: waitBehindBalancer, About: "a waiter behind a load balancer keeps its position when the leader is paused"},
+		{Level: 3, Name: "waiter-dead-connection", run: waitOnDeadConnection, About: "a waiter learns of its grant although its connection has gone silent"},
 		{Level: 3, Name: "overloaded", run: overloadedLeader, About: "an overloaded leader gets the retry, after the stated pause"},
 		{Level: 3, Name: "other-cluster", run: otherCluster, About: "a node of another cluster among the servers is ignored"},
 		{Level: 3, Name: "tls-and-keys", run: tlsAndKeys, startsCluster: true, About: "TLS and keys work through a follower, and mistakes are named"},

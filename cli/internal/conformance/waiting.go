@@ -108,7 +108,7 @@ func waitThroughFailover(fail func(*cluster, *node)) func(*trial) {
 		fail(t.cluster, t.cluster.leader())
 		t.story.Notef("cluster", "%s is the new leader", t.cluster.leader().ID)
 		mustKeepPosition(d, rival, id, position, 7*time.Second,
-			"A new leader keeps a position for 5 s, so repeat the request there with the same request_id. To notice a paused node in time, request /livez from it every 2 s while you wait.")
+			"A new leader keeps a position for 5 s, so repeat the request there with the same request_id. To notice a paused node in time, look up the request every 2 s while you wait.")
 	}
 }
 

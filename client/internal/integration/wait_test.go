@@ -164,8 +164,9 @@ func TestAPI_Acquire_Wait_RetriesSendTheRemainingTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/livez" {
-				return // the client's health check
+			if r.URL.Path != "/v1/acquire" {
+				fmt.Fprint(w, `[{"name":"l","holder":"a","state":"queued"}]`) // the client checks its wait
+				return
 			}
 			var a wire.AcquireRequest
 			body, _ := io.ReadAll(r.Body)
