@@ -51,7 +51,7 @@ func interspersed(app *urfave.App, args []string) ([]string, error) {
 	var path []string
 	for at+1 < len(args) {
 		word := args[at+1]
-		if command == nil && isFlag(word) {
+		if command == nil && isFlag(word) && !wantsHelp { // the library checks the flags of a request for help
 			at++
 			continue
 		}

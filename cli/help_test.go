@@ -47,6 +47,23 @@ func TestHelp_IsTheSameBeforeAndAfterEveryCommand(t *testing.T) {
 	}
 }
 
+func TestHelp_RefusesFlagsBeforeTheCommand(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]int{
+		"help --bogus get":            exitError,
+		"h --version cluster":         exitError,
+		"help --bogus members remove": exitError,
+		"--help --bogus get":          exitUsage,
+		"help -- --bogus get":         exitUsage,
+		"help -- get":                 exitDone,
+		"help get --bogus":            exitDone,
+	} {
+		if got := run(t, "", strings.Fields(line)...); got.code != want {
+			t.Errorf("%q exited with %d, want %d", line, got.code, want)
+		}
+	}
+}
+
 func TestHelp_DoesNotRunTheCommand(t *testing.T) {
 	t.Parallel()
 	got := helpOf(t, "help", "exec", "jobs/a", "--", "true")
