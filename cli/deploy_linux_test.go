@@ -103,8 +103,8 @@ func readYAML[T any](t *testing.T, name string) (documents []T) {
 func TestDeploy_Compose_StartsALabClusterBehindTheGateway(t *testing.T) {
 	t.Parallel()
 	type service struct {
-		Command, Ports, Volumes []string
-		Environment             map[string]string
+		Command, Ports, Volumes, DNS []string
+		Environment                  map[string]string
 	}
 	services := readYAML[struct{ Services map[string]service }](t, "compose.yaml")[0].Services
 	names := slices.Sorted(maps.Keys(services))
@@ -128,6 +128,12 @@ func TestDeploy_Compose_StartsALabClusterBehindTheGateway(t *testing.T) {
 		if !slices.Equal(s.Ports, published) {
 			t.Errorf("%s publishes %q; want %q", name, s.Ports, published)
 		}
+		if !slices.Equal(s.DNS, []string{"127.0.0.1"}) {
+			t.Errorf("%s has the name servers %q; want 127.0.0.1, so that lookups of a dead node stay in the container", name, s.DNS)
+		}
+		if name != "gateway" && !slices.Contains(s.Command, "--insecure") {
+			t.Errorf("%s lacks --insecure, so it warns although its port is not published", name)
+		}
 		c.start(t, addresses[i], hosts)
 	}
 	gateway := addresses[slices.Index(names, "gateway")]
@@ -148,10 +154,11 @@ type kubeObject struct {
 	Kind     string
 	Metadata struct{ Name string }
 	Spec     struct {
-		ClusterIP   string `yaml:"clusterIP"`
-		ServiceName string `yaml:"serviceName"`
-		Replicas    int
-		Template    struct {
+		ClusterIP       string `yaml:"clusterIP"`
+		ServiceName     string `yaml:"serviceName"`
+		Replicas        int
+		PublishNotReady bool `yaml:"publishNotReadyAddresses"`
+		Template        struct {
 			Spec struct{ Containers []kubeContainer }
 		}
 	}
@@ -168,7 +175,8 @@ type kubeContainer struct {
 		} `yaml:"valueFrom"`
 	}
 	ReadinessProbe struct {
-		HTTPGet struct{ Path string } `yaml:"httpGet"`
+		HTTPGet      struct{ Path string } `yaml:"httpGet"`
+		InitialDelay int                   `yaml:"initialDelaySeconds"`
 	} `yaml:"readinessProbe"`
 	VolumeMounts []struct {
 		MountPath string `yaml:"mountPath"`
@@ -194,12 +202,30 @@ func (k kubeContainer) inPod(pod, listen string) container {
 	return c
 }
 
-func TestDeploy_Kubernetes_FormsAClusterAndGrowsToFive(t *testing.T) {
-	t.Parallel()
+// kubeObjects returns the objects of the manifest by kind and name.
+func kubeObjects(t *testing.T) map[string]kubeObject {
 	objects := make(map[string]kubeObject)
 	for _, o := range readYAML[kubeObject](t, "kubernetes.yaml") {
 		objects[o.Kind+"/"+o.Metadata.Name] = o
 	}
+	return objects
+}
+
+func TestDeploy_Kubernetes_DelaysTheNextRestartButNotTheClients(t *testing.T) {
+	t.Parallel()
+	objects := kubeObjects(t)
+	node := objects["StatefulSet/leasehold"].Spec.Template.Spec.Containers[0]
+	if delay := node.ReadinessProbe.InitialDelay; delay <= 30 {
+		t.Errorf("a drain may evict the next pod after %d s, want more than the 30 s of a DNS cache", delay)
+	}
+	if !objects["Service/leasehold"].Spec.PublishNotReady {
+		t.Error("the clients of a new cluster must wait until its pods count as ready")
+	}
+}
+
+func TestDeploy_Kubernetes_FormsAClusterAndGrowsToFive(t *testing.T) {
+	t.Parallel()
+	objects := kubeObjects(t)
 	set := objects["StatefulSet/leasehold"].Spec
 	if objects["Service/"+set.ServiceName].Spec.ClusterIP != "None" {
 		t.Fatalf("the StatefulSet's service %q is not a headless service", set.ServiceName)
