@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -176,7 +177,13 @@ func callServer[T any](ctx context.Context, api *API, server string, r request) 
 		base, r.member = via.gateway, via.id
 	}
 	r.serverChosen, r.anyCluster = true, api.pin.required == ""
-	return sendOnce[T](ctx, api, base, r, api.attemptTimeout)
+	into, err = sendOnce[T](ctx, api, base, r, api.attemptTimeout)
+	if e, ok := errors.AsType[*Error](err); ok && r.member != "" { // name the member, and not only its gateway
+		if rest, named := strings.CutPrefix(e.Detail, host(base)); named {
+			e.Detail = host(request{member: r.member}.target(base)) + rest
+		}
+	}
+	return into, err
 }
 
 // sendOnce sends a request once and follows no redirect. The timeout begins after the DNS lookup.

@@ -64,6 +64,22 @@ func TestGateway_PassesRequestsForOneMember(t *testing.T) {
 	}
 }
 
+func TestGateway_ErrorNamesTheMember(t *testing.T) {
+	for _, tc := range []struct{ given, server string }{{"a:1", "n2:2"}, {"a:1/nodes/n1", "n2:2"}, {"a:1", "a:1/nodes/n2"}} {
+		gateway := asGateway(respond(502, "no response"))
+		api := network{"a:1": func(r *http.Request) (*http.Response, error) {
+			r.URL.Path = strings.TrimPrefix(r.URL.Path, "/nodes/n1")
+			return gateway(r)
+		}}.client(t, Config{Servers: []string{tc.given}})
+		if _, err := api.Status(t.Context(), tc.given); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := api.Faults(t.Context(), tc.server); err == nil || !strings.Contains(err.Error(), "a:1/nodes/n2: ") {
+			t.Errorf("with the server %s, a request for %s returned %v, want an error that names a:1/nodes/n2", tc.given, tc.server, err)
+		}
+	}
+}
+
 func TestGateway_MembersAreNotDiscovered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clientOf(t, behindGateways(t, asGateway(newGrants().RoundTrip), nil), "a:1")

@@ -390,16 +390,16 @@ func hostname(server string) string {
 	return u.Hostname()
 }
 
-// host describes a server in a message: "n1:8001", or "all.example:8001 (10.0.0.2)".
+// host describes a server in a message: "n1:8001", "gateway:8100/nodes/n1", or "all.example:8001 (10.0.0.2)".
 func host(server string) string {
 	u, err := url.Parse(server)
 	switch {
 	case err != nil:
 		return server
 	case u.User != nil:
-		return u.Host + " (" + u.User.Username() + ")"
+		return u.Host + u.Path + " (" + u.User.Username() + ")"
 	}
-	return u.Host
+	return u.Host + u.Path
 }
 
 func isHTTPS(server string) bool { return strings.HasPrefix(server, "https:") }
