@@ -35,7 +35,7 @@ each node by its own address. Restart the gateway after you wipe or restore the 
 passes the API keys of its clients to the nodes, and serves plain HTTP even if they use TLS.`,
 		Flags: append(flags,
 			&urfave.StringFlag{Name: "bind", Value: "127.0.0.1:8100", Usage: "listen on `HOST:PORT`"},
-			&urfave.StringFlag{Name: "allow-host", Usage: "let browsers use the host `NAME` of a proxy, besides IP addresses and localhost"},
+			&urfave.StringFlag{Name: "allow-host", Usage: "let browsers use the host `NAME` of this machine or a proxy, besides IP addresses and localhost"},
 			&urfave.BoolFlag{Name: "allow-lab", DisableDefaultText: true, Usage: "let clients inject faults and kill nodes although --bind is not a loopback address"},
 		),
 		Action: func(c *urfave.Context) error { return p.gateway(c, a) },
@@ -60,7 +60,7 @@ func (p *program) gateway(c *urfave.Context, a *access) error {
 	if !isLocal {
 		cfg.Logger.Warn("other machines may be able to reach the cluster through this gateway, and their requests and API keys are not encrypted", "lab_routes", cfg.Lab)
 	}
-	cfg.Logger.Info("serving", "url", "http://"+l.Addr().String()+"/", "servers", strings.Join(cfg.Servers, ","))
+	cfg.Logger.Info("serving", "url", localURL(l.Addr()), "listening", l.Addr().String(), "servers", strings.Join(cfg.Servers, ","))
 	if err := gateway.Serve(c.Context, l, cfg); err != nil {
 		return err
 	}
@@ -69,6 +69,15 @@ func (p *program) gateway(c *urfave.Context, a *access) error {
 		return &stoppedError{stopped}
 	}
 	return nil
+}
+
+// localURL returns a URL at which this machine reaches a listener. A browser cannot open 0.0.0.0 or [::].
+func localURL(listener net.Addr) string {
+	address := *listener.(*net.TCPAddr)
+	if address.IP.IsUnspecified() {
+		address.IP = net.IPv4(127, 0, 0, 1) // Go listens on both IPv4 and IPv6
+	}
+	return "http://" + address.String() + "/"
 }
 
 var bareHostName = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)

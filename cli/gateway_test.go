@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -36,6 +37,14 @@ func TestGatewayCommand_RefusesInvalidFlags(t *testing.T) {
 		"--server 127.0.0.1:8001/v1/acquire": "more than a host and a port",
 	} {
 		t.Run(line, func(t *testing.T) { expectLine(t, unusedAddress(t), "gateway "+line, exitUsage, "", want) })
+	}
+}
+
+func TestLocalURL_IsAnAddressThatABrowserCanOpen(t *testing.T) {
+	for ip, want := range map[string]string{"::": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::1": "[::1]", "10.0.0.1": "10.0.0.1"} {
+		if got := localURL(&net.TCPAddr{IP: net.ParseIP(ip), Port: 8100}); got != "http://"+want+":8100/" {
+			t.Errorf("a listener at %s has the URL %s, want the host %s", ip, got, want)
+		}
 	}
 }
 

@@ -258,6 +258,11 @@ func TestServer_RejectsBrowsersWithForeignHost(t *testing.T) {
 			t.Errorf("a read of %s with %s: %s: got %d %s, want %d", c.host, c.header, c.value, w.Code, w.Body, c.status)
 		}
 	}
+	script, served := httptest.NewRequest(http.MethodGet, "http://lease.example/web/main.mjs", nil), httptest.NewRecorder()
+	script.Header.Set("Origin", "http://lease.example")
+	if s.ServeHTTP(served, script); served.Code != 200 {
+		t.Errorf("a script under another name: got %d %s, want 200, because the page would stay blank", served.Code, served.Body)
+	}
 	requireKeys(t, s)
 	if w := doWithHeaders(s, http.MethodPost, "http://lease.example/v1/acquire", acquireBody, "Origin", "http://lease.example"); w.Code != 401 {
 		t.Errorf("with keys, under another name: got %d %s, want 401", w.Code, w.Body)

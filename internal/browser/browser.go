@@ -43,8 +43,15 @@ var contentTypes = map[string]string{
 // A server refuses such a request to protect itself against DNS rebinding. The owner of evil.example
 // can point that name at 127.0.0.1, and the browser then treats the site's pages and the server as
 // the same origin.
+//
+// The scripts of the web UI are exempt, because they are public. Over plain HTTP, a browser marks the
+// request for a script but not the request for its page, which would stay blank without an explanation.
 func ForeignHost(r *http.Request, ownNames func() []string) string {
 	if r.Header.Get("Sec-Fetch-Site") == "" && r.Header.Get("Origin") == "" {
+		return ""
+	}
+	isScript := strings.HasPrefix(r.URL.EscapedPath(), "/web/") && path.Ext(r.URL.Path) == ".mjs"
+	if isScript && r.Method == http.MethodGet {
 		return ""
 	}
 	host := (&url.URL{Host: r.Host}).Hostname()

@@ -211,6 +211,9 @@ func (d *directory) record(n *node, key apiKey, report report, err error) {
 	} else {
 		n.status = *report.status
 	}
+	if n.knowsLeader() {
+		n.knewLeaderAt = n.respondedAt
+	}
 	d.voteLocked(report)
 	switch {
 	case d.origin.admits(report.origin):

@@ -2,12 +2,16 @@ package gateway
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptrace"
+	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"leasehold/httpapi/wire"
 	"leasehold/utf8text"
@@ -20,13 +24,12 @@ import (
 //   - The request is a read.
 //
 // The loss of any other response is reported to the client, which alone knows whether a retry is safe.
-// Every request to a node ends with the client's request, so a node sees that a waiter has disconnected.
 
 // maxAttempts limits the attempts for one request. A waiter is redirected at each change of leader.
 const maxAttempts = 16
 
 var (
-	errNotSent  = errors.New("the node is unreachable, so the request was not sent")
+	errNotSent  = errors.New("the gateway cannot reach the node, so the request was not sent")
 	errLost     = errors.New("the gateway got no response from the node, so the request may or may not have been applied")
 	errStranger = errors.New("another node has responded at the member's address, so the request may or may not have been applied")
 )
@@ -41,6 +44,7 @@ func (s sender) RoundTrip(r *http.Request) (*http.Response, error) { return s(r)
 func (g *gateway) sendToLeader(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	var redirectedTo *node
+	counted := time.Now() // the time up to which a wait has been shortened
 	for range maxAttempts {
 		target := redirectedTo
 		if target == nil {
@@ -58,6 +62,10 @@ func (g *gateway) sendToLeader(r *http.Request) (*http.Response, error) {
 		case err == nil:
 			if redirectedTo = g.followRedirect(r, res); redirectedTo == nil {
 				return nil, unavailable(r, "the gateway does not know the new leader yet")
+			}
+			if r.URL.Path == "/v1/acquire" {
+				shortenWait(r, time.Since(counted))
+				counted = time.Now()
 			}
 		case r.Context().Err() != nil, !isRead(r) && !errors.Is(err, errNotSent):
 			return nil, err
@@ -83,6 +91,26 @@ func (g *gateway) followRedirect(r *http.Request, res *http.Response) *node {
 	return g.nodes.member(hasAddress(location.Host))
 }
 
+// shortenWait subtracts elapsed from the wait of an acquire, because the next node would otherwise
+// begin the whole wait again. A node has validated the body before it redirected the acquire.
+func shortenWait(r *http.Request, elapsed time.Duration) {
+	reader, _ := r.GetBody() // reads from memory
+	body, _ := io.ReadAll(reader)
+	body, _ = utf8text.Plain(body)
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(body, &fields) != nil {
+		return
+	}
+	var wait float64
+	if json.Unmarshal(fields["wait_ms"], &wait) != nil || wait < 1 {
+		return
+	}
+	left := max(int64(wait)-elapsed.Milliseconds(), 1) // with 0, the error would not be wait_timeout
+	fields["wait_ms"] = strconv.AppendInt(nil, left, 10)
+	body, _ = json.Marshal(fields) // the values are valid JSON
+	setBody(r, body)
+}
+
 func hasAddress(address string) func(wire.Node) bool {
 	return func(m wire.Node) bool { return m.Address == address }
 }
@@ -98,13 +126,19 @@ func unavailable(r *http.Request, cause string) error {
 
 // sendUnlessReplaced sends a request to a node, and gives up if that node is silent while another node
 // leads. A frozen leader would otherwise hold the request forever, and a client of the gateway has
-// nobody else to ask.
+// nobody else to ask. The same holds for the body of the response, which may be a stream.
 func (g *gateway) sendUnlessReplaced(r *http.Request, n *node) (*http.Response, error) {
 	ctx, abandon := context.WithCancel(r.Context()) // ends with r, after the response has been copied
 	// Every node reports its own status, which clients need most when there is no leader.
-	done := g.nodes.watch(&pending{node: n, key: keyOf(r), anyNode: r.URL.Path == statusPath, abandon: abandon})
-	defer done()
-	return g.send(r.WithContext(ctx), n)
+	p := &pending{node: n, key: keyOf(r), anyNode: r.URL.Path == statusPath, abandon: abandon}
+	done := g.nodes.watch(p)
+	res, err := g.send(r.WithContext(ctx), n)
+	done()
+	if err == nil {
+		p.hasResponse = true
+		res.Body = watchedBody{res.Body, g.nodes, p}
+	}
+	return res, err
 }
 
 // sendToMember sends a request to one member. It follows no redirect, but makes the redirect point to
@@ -130,11 +164,11 @@ func (g *gateway) sendToMember(r *http.Request, id string) (*http.Response, erro
 	}
 	res, err := g.send(r, n)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("node %s: %w", id, err)
 	}
 	if from := res.Header.Get(nodeHeader); from != id {
 		res.Body.Close()
-		return nil, errStranger
+		return nil, fmt.Errorf("node %s: %w", id, errStranger)
 	}
 	if location, err := res.Location(); err == nil {
 		res.Header.Set("Location", location.RequestURI())

@@ -134,6 +134,22 @@ func TestGateway_WaiterKeepsItsPositionThroughATransfer(t *testing.T) {
 	})
 }
 
+func TestGateway_TransfersDoNotProlongAWait(t *testing.T) {
+	inWorld(t, options{}, func(w *world) {
+		w.expect(200, "", "POST /v1/acquire", alice)
+		began := time.Now()
+		bob := w.begin(w.t.Context(), "POST /v1/acquire", "\uFEFF"+bobWaits) // a node accepts a byte order mark
+		for range 2 {
+			time.Sleep(4 * time.Second)
+			w.expect(200, "", "POST /v1/transfer", "{}")
+		}
+		w.check("bob's acquire", <-bob, 409, "wait_timeout")
+		if waited := time.Since(began); waited < 50*time.Second || waited > 51*time.Second {
+			w.t.Errorf("a wait of 50s took %v", waited)
+		}
+	})
+}
+
 func TestGateway_PassesTheDisconnectOfAWaiterOn(t *testing.T) {
 	inWorld(t, options{}, func(w *world) {
 		w.expect(200, "", "POST /v1/acquire", alice)
@@ -243,7 +259,7 @@ func TestNodes_PassesARequestToThatMember(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		w.expect(200, `"id":"n4","address"`, "GET /nodes/n4/v1/status", "")
 		w.Crash(follower)
-		w.expect(502, "", "GET /nodes/"+follower+"/v1/status", "")
+		w.expect(502, "node "+follower+": ", "GET /nodes/"+follower+"/v1/status", "")
 	})
 }
 

@@ -4,7 +4,7 @@
 //
 // gateway.go checks and routes a request, and forward.go sends it and decides whether to repeat it.
 // directory.go finds the members and their leader with the probes of node.go, and pending.go ends
-// the requests that a frozen leader holds.
+// the requests that a frozen leader holds. client.go ends those whose clients have disconnected.
 package gateway
 
 import (
@@ -26,6 +26,7 @@ import (
 
 	"leasehold/httpapi/wire"
 	"leasehold/internal/browser"
+	"leasehold/internal/disconnect"
 	"leasehold/utf8text"
 )
 
@@ -39,7 +40,7 @@ const (
 )
 
 // gatewayHeader marks every response, so that clients know that they can reach the members only
-// through /nodes/ID.
+// through /nodes/ID. In a request for the list of endpoints, it holds the gateway's URL.
 const gatewayHeader = "X-Leasehold-Gateway"
 
 // labPaths are the beginnings of the paths that inject faults and control processes.
@@ -76,6 +77,9 @@ func Serve(ctx context.Context, l net.Listener, cfg Config) error {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          cfg.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, detectorKey{}, disconnect.Detector(c))
+		},
 	}
 	defer server.Close()
 	served := make(chan error, 1)
@@ -131,7 +135,7 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 // them, because they do not know the gateway's names.
 func (g *gateway) checkBrowser(r *http.Request) error {
 	if host := browser.ForeignHost(r, func() []string { return g.cfg.HostNames }); host != "" {
-		return refusef(http.StatusForbidden, "forbidden", "a web page sent this request to the host name %s; if that is the name of your proxy, start the gateway with --allow-host", utf8text.Clip(host))
+		return refusef(http.StatusForbidden, "forbidden", "a web page sent this request to the host name %s; if that is the name of this machine or your proxy, start the gateway with --allow-host", utf8text.Clip(host))
 	}
 	if err := g.origins.Check(r); err != nil {
 		return refusef(http.StatusForbidden, "forbidden", "a web page from another origin may not change anything (%v); send the request from a program or from the web UI", err)
@@ -168,25 +172,27 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 	if isLab && !g.cfg.Lab {
 		return refusef(http.StatusForbidden, "forbidden", "the gateway does not listen on a loopback address, so it refuses the lab routes; to allow them, start it with --allow-lab")
 	}
+	ctx, stop, err := whileConnected(r, target.Path)
+	if err != nil {
+		return err
+	}
+	defer stop()
 	proxy := &httputil.ReverseProxy{
 		Rewrite:      func(p *httputil.ProxyRequest) { rewrite(p.Out, target, body) },
 		Transport:    send,
 		ErrorHandler: g.writeError,
 		ErrorLog:     g.cfg.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
-	proxy.ServeHTTP(w, r)
+	proxy.ServeHTTP(w, r.WithContext(ctx))
 	return nil
 }
 
 // rewrite turns a client's request into the request for a node.
 func rewrite(r *http.Request, target *url.URL, body []byte) {
 	r.URL = target // with the original query; ReverseProxy would drop a malformed parameter silently
-	r.ContentLength, r.TransferEncoding = int64(len(body)), nil
-	r.GetBody = func() (io.ReadCloser, error) {
-		if len(body) == 0 {
-			return http.NoBody, nil
-		}
-		return io.NopCloser(bytes.NewReader(body)), nil
+	setBody(r, body)
+	if target.Path == "/" { // the list of endpoints has an example, whose address the client must be able to reach
+		r.Header.Set(gatewayHeader, "http://"+r.Host)
 	}
 	// checkBrowser has checked these headers, and a node would refuse the gateway's origin.
 	r.Header.Del("Origin")
@@ -198,6 +204,17 @@ func rewrite(r *http.Request, target *url.URL, body []byte) {
 	r.Header.Del("X-Idempotency-Key")
 	// The body has already arrived.
 	r.Header.Del("Expect")
+}
+
+// setBody gives r a body that every attempt can read again.
+func setBody(r *http.Request, body []byte) {
+	r.ContentLength, r.TransferEncoding = int64(len(body)), nil
+	r.GetBody = func() (io.ReadCloser, error) {
+		if len(body) == 0 {
+			return http.NoBody, nil
+		}
+		return io.NopCloser(bytes.NewReader(body)), nil
+	}
 }
 
 func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }

@@ -38,6 +38,22 @@ func TestGateway_ChecksHostAndOriginOfBrowsers(t *testing.T) {
 	})
 }
 
+func TestGateway_AtAForeignHostName_ServesOnlyScriptsToAPage(t *testing.T) {
+	inWorld(t, options{}, func(w *world) {
+		page := []string{"Host", "server.example:8100", "Origin", "http://server.example:8100"}
+		w.expect(200, "import", "GET /web/main.mjs", "", page...)
+		for _, call := range []string{"GET /v1/leases/main.mjs", "PUT /web/main.mjs", "POST /v1/acquire"} {
+			w.expect(403, "--allow-host", call, "", page...)
+		}
+	})
+}
+
+func TestGateway_ListOfEndpointsHasTheGatewayInItsExample(t *testing.T) {
+	inWorld(t, options{}, func(w *world) {
+		w.expect(200, "curl -L 'http://localhost:9000/v1/acquire'", "GET /", "", "Host", "localhost:9000")
+	})
+}
+
 func TestGateway_RefusesLabRoutesUnlessAllowed(t *testing.T) {
 	inWorld(t, options{gateway: func(c *Config) { c.Lab = false }}, func(w *world) {
 		for _, call := range []string{

@@ -37,14 +37,15 @@ type node struct {
 
 // contact is what the probes of one node have shown. The directory's mutex guards it.
 type contact struct {
-	probing     bool
-	probedAt    time.Time // when the latest probe began
-	respondedAt time.Time // when a probe last got a response; zero after a failure
-	origin      origin
-	status      wire.Status // from the latest probe whose key the node has accepted
-	refused     *apiKey     // the key of the latest probe, if the node has refused it
-	logged      string      // the latest failure that was logged
-	loggedAt    time.Time
+	probing      bool
+	probedAt     time.Time // when the latest probe began
+	respondedAt  time.Time // when a probe last got a response; zero after a failure
+	knewLeaderAt time.Time // when a probe last showed that the node leads or knows a leader
+	origin       origin
+	status       wire.Status // from the latest probe whose key the node has accepted
+	refused      *apiKey     // the key of the latest probe, if the node has refused it
+	logged       string      // the latest failure that was logged
+	loggedAt     time.Time
 }
 
 func newNode(address string, cfg Config) *node {

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"io"
 	"time"
 )
 
@@ -9,7 +10,9 @@ import (
 // was just redirected may know more about the leader than the directory does.
 const checkInterval = probeInterval / 2
 
-// pending is a request that a node has not responded to yet.
+// pending is a request for which the gateway is waiting at a node: first for the headers of the response,
+// and then during each read of its body. A request is not pending while the gateway writes to its client,
+// so a slow reader is never cut off. A client sees an abandoned body as a broken connection.
 //
 // One goroutine checks all pending requests, so that thousands of waiters cost no timers. It runs
 // while any request is pending. A request is abandoned only under the directory's mutex, and therefore
@@ -19,10 +22,12 @@ type pending struct {
 	key  apiKey
 	// anyNode is true if a follower can serve the request, so that it need not wait for a new leader.
 	anyNode bool
-	abandon context.CancelFunc
+	// hasResponse is true once the headers have arrived. It changes only between two calls of watch.
+	hasResponse bool
+	abandon     context.CancelFunc
 
 	// The directory's mutex guards these fields.
-	since   time.Time // when the request was sent
+	since   time.Time // when the request was sent, or the current read began
 	refused bool      // a node has refused key
 }
 
@@ -65,10 +70,35 @@ func (d *directory) checkPending() bool {
 		if !p.refused || key == (apiKey{}) {
 			key = p.key
 		}
-		if time.Since(p.since) >= checkInterval && d.isReplacedLocked(p.node, best, p.anyNode) {
+		if d.isStuckLocked(p, best) {
 			p.abandon()
 		}
 	}
 	d.probeAllLocked(key)
 	return true
+}
+
+// isStuckLocked reports whether best can serve a request that its own node cannot finish.
+func (d *directory) isStuckLocked(p *pending, best *node) bool {
+	waited := time.Since(p.since)
+	if !p.hasResponse {
+		return waited >= checkInterval && d.isReplacedLocked(p.node, best, p.anyNode)
+	}
+	// Any node that follows a leader can continue a stream. A body that is still arriving continues too,
+	// because a download may fill the link and delay the probes.
+	isCutOff := waited >= silentAfter && time.Since(p.node.knewLeaderAt) >= silentAfter
+	return isCutOff && best != nil && best.leads()
+}
+
+// watchedBody is the body of a response. Its request is pending during each read.
+type watchedBody struct {
+	io.ReadCloser
+	nodes   *directory
+	request *pending
+}
+
+func (b watchedBody) Read(into []byte) (int, error) {
+	done := b.nodes.watch(b.request)
+	defer done()
+	return b.ReadCloser.Read(into)
 }

@@ -20,7 +20,7 @@ import (
 var arrows = map[string][]string{
 	"main":         {"cli"},
 	"cli":          {"httpapi", "internal/gateway", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/clusterctl", "cli/internal/conformance", "cli/internal/exercise/fencedstore", "cli/internal/exercise/leaseclient", "cli/internal/exercise/leaseserver", "cli/internal/exercise/plantedbug", "cli/internal/exercise/raftpuzzles", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
-	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "internal/decode", "cluster", "keys", "internal/browser"},
+	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "internal/decode", "cluster", "keys", "internal/browser", "internal/disconnect"},
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
 	"web":          {},
@@ -34,9 +34,10 @@ var arrows = map[string][]string{
 	// The in-memory server for the tests of programs that use the client.
 	"client/clienttest": {"client", "internal/decode"},
 
-	// The gateway uses only the HTTP API of the nodes, and shares the code for browsers with them.
-	"internal/gateway": {"httpapi/wire", "internal/browser", "utf8text"},
-	"internal/browser": {"web"},
+	// The gateway uses only the HTTP API of the nodes, and shares the code for browsers and disconnects with them.
+	"internal/gateway":    {"httpapi/wire", "internal/browser", "internal/disconnect", "utf8text"},
+	"internal/disconnect": {},
+	"internal/browser":    {"web"},
 
 	// What httpapi shares with clienttest. These packages must not lead to Raft.
 	"internal/decode": {"internal/render", "strictjson"},

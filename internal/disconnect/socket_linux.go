@@ -1,4 +1,4 @@
-package httpapi
+package disconnect
 
 import (
 	"syscall"
@@ -16,5 +16,5 @@ func socketDisconnected(conn syscall.RawConn) (closed bool) {
 			closed = poll[0].Revents&(unix.POLLRDHUP|unix.POLLHUP|unix.POLLERR) != 0
 		}
 	})
-	return closed || err != nil // an error means that this node has closed the connection
+	return closed || err != nil // an error means that the server has closed the connection
 }

@@ -1,6 +1,6 @@
 //go:build unix && !linux
 
-package httpapi
+package disconnect
 
 import "syscall"
 
@@ -13,5 +13,5 @@ func socketDisconnected(conn syscall.RawConn) (closed bool) {
 		n, _, err := syscall.Recvfrom(int(fd), one[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
 		closed = err == syscall.ECONNRESET || err == nil && n == 0
 	})
-	return closed || err != nil // an error means that this node has closed the connection
+	return closed || err != nil // an error means that the server has closed the connection
 }
