@@ -28,10 +28,10 @@ import { Renewer } from "./renewer.js";
 import { count, refusalOf, text } from "./response.js";
 import type { Session } from "./session.js";
 import { asksFor, splitSlot } from "./slots.js";
-import { backoff, now, sleep } from "./time.js";
+import { backoff, now, onAbort, Scope, sleep } from "./time.js";
 import { describe } from "./transport.js";
 import type { LeaseInfo } from "./types.js";
-import { waitInQueue } from "./wait.js";
+import { Waiters } from "./wait.js";
 
 /**
  * The pauses before the lookups of an abandoned request. Together they outlast the 5 s for which a
@@ -41,6 +41,8 @@ import { waitInQueue } from "./wait.js";
 const LOOKUP_PAUSES_MS = [150, 150, 500, 2000, 3000];
 const LOOKUPS_BEFORE_CLOSE = 2;
 const LOOKUP_TIMEOUT_MS = 4000;
+/** How long `close` waits for these lookups if the acquire has not even found the cluster. */
+const BRIEF_CLOSE_MS = 500;
 /** Bounds the memory for abandoned requests. The grant of a forgotten request expires by itself. */
 const MAX_ABANDONED = 1000;
 const RECLAIMED = "this client has reclaimed it";
@@ -49,9 +51,11 @@ export class Acquirer {
   /** The names of the requests that may have a grant that nobody uses, by request ID. */
   readonly #abandoned = new Map<string, string>();
   readonly #renewer: Renewer;
+  readonly #waiters: Waiters;
 
   constructor(private readonly session: Session) {
     this.#renewer = new Renewer(session);
+    this.#waiters = new Waiters(session);
   }
 
   async acquire(name: string, terms: Terms, signal: AbortSignal): Promise<HeldLease> {
@@ -85,7 +89,8 @@ export class Acquirer {
         const confirmed = fresh ? { ...reply, sentAt } : await this.#confirm(call, reply);
         return this.#adopt(confirmed, claim, body, signal);
       } catch (error) {
-        if (grant ?? call.mayHaveArrived) void this.session.track(this.#withdraw(body, grant));
+        const mayBeGranted = grant ?? call.mayHaveArrived;
+        if (mayBeGranted) void this.session.track(this.#withdraw(body, grant, error));
         signal.throwIfAborted();
         if ((grant ?? call.unanswered) && !settlesAcquire(error)) {
           const message = `${name} may have been granted: ${describe(error)}`;
@@ -122,7 +127,7 @@ export class Acquirer {
       try {
         return await (queueUntil === undefined
           ? this.session.cluster.call(call, api.acquire(body))
-          : waitInQueue(this.session, call, body, queueUntil));
+          : this.#waiters.wait(call, body, queueUntil));
       } catch (error) {
         const refusal = refusalOf(error);
         if (!refusal || call.signal.aborted) throw error;
@@ -221,8 +226,16 @@ export class Acquirer {
   }
 
   /** Releases the grant of an abandoned request, if there is or soon will be such a grant. */
-  async #withdraw(body: api.AcquireBody, grant: api.Grant | undefined): Promise<void> {
-    const { cluster, closing, stopped } = this.session;
+  async #withdraw(
+    body: api.AcquireBody,
+    grant: api.Grant | undefined,
+    cause: unknown,
+  ): Promise<void> {
+    const { cluster, closing } = this.session;
+    using scope = new Scope([this.session.stopped]);
+    const stopped = scope.signal;
+    const stopSoon = () => scope.after(BRIEF_CLOSE_MS, () => scope.abort());
+    if (cause instanceof Unavailable) onAbort(stopped, onAbort(closing, stopSoon));
     let failure: unknown; // why the request is not settled yet
     this.#abandon(body);
     for (const [i, pause] of LOOKUP_PAUSES_MS.entries()) {

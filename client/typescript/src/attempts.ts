@@ -3,22 +3,20 @@
 //
 //   - A result or a refusal ends the other attempts. They may have taken effect, so the call learns
 //     how each of them has ended before it continues. Only a result ends a final renewal.
-//   - A copy is refused as "overloaded". The other attempts stay open, because one of them may hold
-//     a position in the queue. No further copy follows a probe until the pause has passed.
+//   - A copy is refused as "overloaded". The other attempts stay open, and no further copy follows
+//     a probe until the pause has passed.
 //   - Two attempts end at the same moment. A result counts before a refusal, so no grant is dropped.
 //   - An answer or a redirect comes after the end. Nothing more is sent.
 
 import type { Call } from "./call.js";
-import type { Finder, Leader } from "./finder.js";
+import type { Finder } from "./finder.js";
 import { addressOf } from "./resolver.js";
 import { now, Scope } from "./time.js";
 import { Failure } from "./transport.js";
 
 export const LATE_MS = 300;
 
-/** Waits for a response that should come promptly, and looks for the leader while it is late. */
-export type Expect = <T>(response: Promise<T>) => Promise<T>;
-export type Attempt<T> = (server: string, signal: AbortSignal, expect: Expect) => Promise<T>;
+export type Attempt<T> = (server: string, signal: AbortSignal) => Promise<T>;
 
 /**
  * Returns the result, or throws the refusal, or else the Failure of the last attempt to end. It adds
@@ -43,7 +41,7 @@ export async function pursue<T>(
 
   async function visit(server: string, hop?: "redirected"): Promise<void> {
     try {
-      const value = await attempt(server, scope.signal, (response) => expect(server, response));
+      const value = await findLeaderWhileLate(server, attempt(server, scope.signal));
       outcome.result ??= { value };
     } catch (error) {
       if (error instanceof Failure) return fail(server, error, hop);
@@ -57,25 +55,27 @@ export async function pursue<T>(
   }
 
   function fail(server: string, failure: Failure, hop?: "redirected"): void {
+    const { redirect, pauseMs, isForeign } = failure.advice;
     outcome.failure = failure;
     failed.add(server);
-    call.mayHaveArrived ||= failure.mayHaveArrived;
-    call.unanswered ||= failure.mayHaveArrived && !failure.redirect;
+    if (failure.mayHaveArrived && call.mayHaveArrived !== true) {
+      call.mayHaveArrived = isForeign ? "outside" : finder.pin.doubt;
+    }
+    if (failure.mayHaveArrived && !redirect) call.unanswered = true;
     if (scope.signal.aborted) return;
-    if (failure.pauseMs) {
-      pausedUntil = now() + failure.pauseMs;
+    if (pauseMs) {
+      pausedUntil = now() + pauseMs;
       finder.prefer(server);
     } else finder.avoid(server);
-    if (failure.redirect && !hop) send(failure.redirect, "redirected");
+    if (redirect && !hop) send(redirect, "redirected");
   }
 
-  async function expect<R>(server: string, response: Promise<R>): Promise<R> {
-    if (call.renewal?.isFinal) return await response; // it already waits at every server
+  /** A wait is never late, and a final renewal already waits at every server. */
+  async function findLeaderWhileLate(server: string, response: Promise<T>): Promise<T> {
+    if (call.waits || call.renewal?.isFinal) return await response;
     using pending = new Scope([scope.signal], call.renewal?.repeatAt);
     const lateMs = Math.min(LATE_MS, ((call.renewal?.deadline ?? call.until) - now()) / 4);
-    const onAnswer = ({ server: leader, aliases }: Leader) => {
-      if (now() >= pausedUntil && !aliases.some((alias) => open.has(alias))) send(leader);
-    };
+    const onAnswer = (leader: string) => now() >= pausedUntil && send(leader);
     finder.askWhileLate(server, lateMs, pending.signal, onAnswer).catch(() => undefined);
     return await response;
   }

@@ -3,12 +3,17 @@ export interface Call {
   signal: AbortSignal;
   /** The time at which to give up. */
   until: number;
-  /** Becomes true when a write has failed in such a way that it may have taken effect. */
-  mayHaveArrived?: boolean;
+  /** Is set when a failed write may have taken effect: to "outside" if not in the chosen cluster. */
+  mayHaveArrived?: boolean | "outside" | undefined;
   /** Is like `mayHaveArrived`, but ignores redirects, which nearly always precede the queue. */
-  unanswered?: boolean;
-  /** Is called after each round of failures during an outage. */
+  unanswered?: boolean | undefined;
+  /** Is set for an acquire that waits in the queue, and is therefore never late. */
+  waits?: boolean;
+  /** Is called before each attempt during an outage. */
   onOutage?: ((error: unknown) => void) | undefined;
   /** Is set for a background renewal. The renewer repeats it, so the call makes only one round. */
   renewal?: { deadline: number; repeatAt: number; isFinal: boolean };
 }
+
+/** The `OutcomeUnknown` errors that are instances of `Unavailable` too. */
+export const alsoUnavailable = new WeakSet();

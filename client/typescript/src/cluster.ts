@@ -1,7 +1,7 @@
 // Sends requests to the cluster: retries them, and decides which responses to believe.
 
 import { type Attempt, pursue } from "./attempts.js";
-import type { Call } from "./call.js";
+import { alsoUnavailable, type Call } from "./call.js";
 import { type LeaseholdError, OutcomeUnknown, Unavailable } from "./errors.js";
 import type { Finder } from "./finder.js";
 import { Gate } from "./gate.js";
@@ -32,10 +32,14 @@ export interface Reply<T> extends Identity {
   value: T;
   /** The time just before the successful attempt was sent. */
   sentAt: number;
+  /** The Raft term in which the request was served. */
+  term: string;
 }
 
 export class Cluster {
   readonly #gate = new Gate(MAX_CONCURRENT_CALLS);
+  /** An overloaded leader still serves releases, while the calls that it refuses keep their turns. */
+  readonly #releaseGate = new Gate(MAX_CONCURRENT_CALLS);
 
   constructor(
     private readonly transport: Transport,
@@ -46,7 +50,8 @@ export class Cluster {
 
   /** Waits for its turn, and then sends a request until it succeeds or is refused. */
   async call<T>(call: Call, request: Request<T>): Promise<Reply<T>> {
-    using permit = await this.#gate.enter(call.signal, call.until);
+    const gate = request.path === "/v1/release" ? this.#releaseGate : this.#gate;
+    using permit = await gate.enter(call.signal, call.until);
     call.signal.throwIfAborted();
     if (!permit) throw this.#outage(call, [new Error("earlier calls took all the time")]);
     return await this.callNow(call, request);
@@ -55,9 +60,7 @@ export class Cluster {
   /** Is like `call`, for a request that must not queue behind other calls. */
   callNow<T>(call: Call, request: Request<T>): Promise<Reply<T>> {
     const timeoutMs = call.renewal ? Infinity : ATTEMPT_TIMEOUT_MS;
-    return this.retry(call, (server, signal, expect) =>
-      expect(this.exchange(server, request, signal, timeoutMs)),
-    );
+    return this.retry(call, (server, signal) => this.exchange(server, request, signal, timeoutMs));
   }
 
   /** Makes attempts at one server after the other, as long as they end with a Failure. */
@@ -78,7 +81,9 @@ export class Cluster {
       // would cost a waiter its position.
       const failed = new Set<string>();
       for (const server of this.finder.order) {
-        if (ended() || this.pin.needsVote) break;
+        if (ended()) break;
+        if (now() >= reportAt) call.onOutage?.(this.#outage(call, [...failures.values()]));
+        if (this.pin.needsVote) break;
         if (failed.has(server)) continue;
         const begun = now();
         try {
@@ -86,8 +91,8 @@ export class Cluster {
         } catch (error) {
           if (!(error instanceof Failure)) throw error;
           failures.set(server, error);
-          if (error.pauseMs) {
-            pause = error.pauseMs;
+          if (error.advice.pauseMs) {
+            pause = error.advice.pauseMs;
             break; // this server leads, and is now the first in the order
           }
         }
@@ -95,9 +100,6 @@ export class Cluster {
         if (now() - begun > REPORT_INTERVAL_MS) [round, reportAt] = [0, now() + REPORT_INTERVAL_MS];
       }
       if (call.renewal) break;
-      if (now() >= reportAt && !ended()) {
-        call.onOutage?.(this.#outage(call, [...failures.values()]));
-      }
       await waitFor(undefined, scope.signal, now() + pause);
     }
     call.signal.throwIfAborted();
@@ -116,7 +118,8 @@ export class Cluster {
     try {
       const { response, identity } = await this.open(server, request, scope.signal);
       const value = request.parse(await readJson(server, response));
-      if (value !== undefined) return { ...identity, value, sentAt };
+      const term = response.header("x-leasehold-term") ?? "";
+      if (value !== undefined) return { ...identity, value, sentAt, term };
       throw new Failure(server, "the response does not fit the request", true);
     } catch (error) {
       if (error instanceof Failure && !request.body) error.mayHaveArrived = false; // only a read
@@ -171,7 +174,9 @@ export class Cluster {
     const options = { cause: failures.at(-1) };
     if (call.mayHaveArrived) {
       const message = `the request may or may not have taken effect: ${reason}`;
-      return new OutcomeUnknown("outcome_unknown", message, options);
+      const error = new OutcomeUnknown("outcome_unknown", message, options);
+      if (call.mayHaveArrived === "outside") alsoUnavailable.add(error);
+      return error;
     }
     return new Unavailable("unavailable", `no server could serve the request: ${reason}`, options);
   }

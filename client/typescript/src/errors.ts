@@ -1,3 +1,5 @@
+import { alsoUnavailable } from "./call.js";
+
 /** The base class of every error that this package throws. */
 export class LeaseholdError extends Error {
   override name = "LeaseholdError";
@@ -34,12 +36,20 @@ export class LeaseLost extends LeaseholdError {
   override name = "LeaseLost";
 }
 
-/** No server could serve the request, and no attempt took effect. */
+/** No server could serve the request. No attempt took effect, unless it is `OutcomeUnknown` too. */
 export class Unavailable extends LeaseholdError {
   override name = "Unavailable";
+
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    if (this === Unavailable && alsoUnavailable.has(value as object)) return true;
+    return super[Symbol.hasInstance](value);
+  }
 }
 
-/** A request was sent, and may or may not have taken effect. */
+/**
+ * A request was sent, and may or may not have taken effect. If the client had not found its cluster
+ * by then, the error is an instance of `Unavailable` too, so test for this class first.
+ */
 export class OutcomeUnknown extends LeaseholdError {
   override name = "OutcomeUnknown";
 }

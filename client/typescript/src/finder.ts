@@ -14,24 +14,17 @@ import type { Transport } from "./transport.js";
 const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 1000;
 
-export interface Leader {
-  /** The server to which a late request should go. */
-  server: string;
-  /** The addresses at which the leader has responded. A request that waits there needs no copy. */
-  aliases: string[];
-}
-
 export class Finder {
   #order: readonly string[] = [];
   /** The late attempts that want the next answer. */
-  readonly #listeners = new Set<(leader: Leader) => void>();
+  readonly #listeners = new Set<(leader: string) => void>();
   #probedAt = -Infinity;
   #turn = 0;
 
   constructor(
     private readonly transport: Transport,
     private readonly resolver: Resolver,
-    private readonly pin: Pin,
+    readonly pin: Pin,
   ) {}
 
   /** The order in which to try the servers. It may include one leader that is not listed. */
@@ -59,7 +52,7 @@ export class Finder {
     server: string,
     lateMs: number,
     signal: AbortSignal,
-    onAnswer: (leader: Leader) => void,
+    onAnswer: (leader: string) => void,
   ): Promise<never> {
     const begun = now();
     await sleep(lateMs, signal);
@@ -87,18 +80,18 @@ export class Finder {
     this.#listeners.clear();
   }
 
-  async #askWhoLeads(server: string): Promise<Leader | undefined> {
+  /** Returns the server to which a late request should go. */
+  async #askWhoLeads(server: string): Promise<string | undefined> {
     const response = await this.pin.probe(server, "/v1/status");
     if (this.pin.isForeign(identityOf(response))) return undefined;
     const { role, leader } = fields(response.json);
-    const aliases = this.pin.addressesOf(text(fields(leader).id));
     // If the status is withheld, for example by a proxy, the request itself finds the leader.
-    if (role === "leader" || role === undefined) return { server, aliases };
+    if (role === "leader" || role === undefined) return server;
     const address = text(fields(leader).address);
     if (!address) return undefined;
     // An address that has never responded may be unreachable, as behind a load balancer. The
     // request then goes to the listed server, which serves it or redirects it.
     const known = [...this.order, ...this.transport.responders];
-    return { server: known.find((each) => addressOf(each) === address) ?? server, aliases };
+    return known.find((each) => addressOf(each) === address) ?? server;
   }
 }

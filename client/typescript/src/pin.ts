@@ -13,9 +13,11 @@ import { readJson, redirectOf } from "./response.js";
 import { now, onAbort, Scope, waitFor } from "./time.js";
 import { Failure, type HttpResponse, type Transport } from "./transport.js";
 
-export const PROBE_TIMEOUT_MS = 2000;
+const PROBE_TIMEOUT_MS = 2000;
 /** How long a vote waits for the first lookups of the listed names. */
 const LOOKUP_WAIT_MS = 1000;
+/** How long the first vote waits for missing responses once a server has named its cluster. */
+const GRACE_MS = 1000;
 export const RESTORED = "the cluster was restored from a backup";
 
 export interface Identity {
@@ -56,13 +58,12 @@ export class Pin {
   #hasVoted = false;
   #vote: Promise<void> | undefined;
   readonly #probes = new Map<string, Promise<Probed>>();
-  /** The ID of the node that has responded last for each server. */
-  readonly #nodes = new Map<string, string | undefined>();
 
   constructor(
     private readonly transport: Transport,
     private readonly resolver: Resolver,
     private readonly stopped: AbortSignal,
+    private readonly timeoutMs: number,
     /** Is called when the client moves to another life, before any response of that life is used. */
     private readonly onRestored: () => void,
   ) {}
@@ -79,19 +80,19 @@ export class Pin {
     return servers.length > 1 ? { "X-Leasehold-Servers": servers.map(addressOf).join(",") } : {};
   }
 
-  isForeign(identity: Identity | undefined): boolean {
-    return !!identity && !!this.identity && identity.cluster !== this.identity.cluster;
+  /** The value of `Call.mayHaveArrived` for a write that has no response. */
+  get doubt(): true | "outside" {
+    return this.identity ? true : "outside";
   }
 
-  addressesOf(node: string): string[] {
-    return [...this.#nodes].filter(([, id]) => id === node).map(([server]) => addressOf(server));
+  isForeign(identity: Identity | undefined): boolean {
+    return !!identity && !!this.identity && identity.cluster !== this.identity.cluster;
   }
 
   /** Returns the identity of a response that may be used, and otherwise rejects with a Failure. */
   async check(server: string, response: HttpResponse, signal: AbortSignal): Promise<Identity> {
     const identity = memberOf(server, response);
     const { status } = response;
-    this.#nodes.set(server, response.header("x-leasehold-node"));
     if (!this.identity) {
       // A node of another cluster may redirect to an older leader, which would ignore the list.
       const target = redirectOf(server, response);
@@ -106,7 +107,7 @@ export class Pin {
     const mayHaveArrived = status !== 307 && status !== 421;
     if (!this.identity) throw new Failure(server, "its cluster is not confirmed", mayHaveArrived);
     if (this.isForeign(identity)) {
-      throw new Failure(server, "belongs to another cluster", mayHaveArrived);
+      throw new Failure(server, "belongs to another cluster", mayHaveArrived, { isForeign: true });
     }
     if (identity.life !== this.identity.life) {
       void this.vote();
@@ -146,27 +147,35 @@ export class Pin {
       now() + LOOKUP_WAIT_MS,
     );
     const { servers } = this.resolver;
-    // The vote ends when a majority of the list agrees, or else when every probe has ended.
-    await new Promise((end) => {
-      const ballots = servers.map(async (server) => {
-        try {
-          const identity = memberOf(server, await this.probe(server));
-          if (this.isForeign(identity)) throw new Error(`${server}: belongs to another cluster`);
-          const key = `${identity.cluster} ${identity.life}`;
-          const candidate = candidates.get(key) ?? { identity, servers: [] };
-          candidates.set(key, candidate);
-          if (candidate.servers.push(server) > servers.length / 2) end(undefined);
-        } catch (error) {
-          problems.push((error as Error).message);
-        }
-      });
-      void Promise.all(ballots).then(end);
+    const ranking = () =>
+      [...candidates.values()].sort((a, b) => b.servers.length - a.servers.length);
+    using vote = new Scope([this.stopped]);
+    let missing = servers.length;
+    const ballots = servers.map(async (server) => {
+      try {
+        const identity = memberOf(server, await this.probe(server));
+        if (this.isForeign(identity)) throw new Error(`${server}: belongs to another cluster`);
+        const key = `${identity.cluster} ${identity.life}`;
+        const voters = candidates.get(key)?.servers ?? [];
+        candidates.set(key, { identity, servers: [...voters, server] });
+      } catch (error) {
+        problems.push((error as Error).message);
+      }
+      const [first = 0, second = 0] = ranking().map((each) => each.servers.length);
+      missing--;
+      const lead = first - second - missing;
+      // Calls wait for the first vote, so it ends early, and earlier if at most a tie can follow.
+      const graceMs = Math.min(GRACE_MS, this.timeoutMs / 4) / (lead === 0 ? 4 : 1);
+      // A name that is still being looked up may stand for any number of servers.
+      const mayEndEarly = !this.identity && this.resolver.delays.length === 0;
+      if (lead > 0) vote.abort();
+      else if (first && mayEndEarly) vote.after(graceMs, () => vote.abort());
     });
-    if (this.resolver.servers.length > servers.length) return this.#decide(); // after a late lookup
+    await waitFor(Promise.all(ballots), vote.signal);
+    const hasGrown = this.resolver.servers.length > servers.length; // after a late lookup
+    if (hasGrown) return await this.#decide();
 
-    const [first, second] = [...candidates.values()].sort(
-      (a, b) => b.servers.length - a.servers.length,
-    );
+    const [first, second] = ranking();
     if (!first) {
       this.problem = problems.join("; ");
     } else if (first.servers.length === second?.servers.length) {

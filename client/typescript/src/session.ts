@@ -4,7 +4,7 @@
 //
 // `closing` ends the calls of the program. Cleanup, such as a release, continues until `stopped`.
 
-import type { Call } from "./call.js";
+import { alsoUnavailable, type Call } from "./call.js";
 import { Cluster, REPORT_INTERVAL_MS } from "./cluster.js";
 import type { Config } from "./config.js";
 import { Denied, LeaseholdError, LeaseLost, OutcomeUnknown, Unavailable } from "./errors.js";
@@ -43,7 +43,7 @@ export class Session {
     const resolver = new Resolver(config.servers);
     this.#transport = new Transport(config.key, config.ca, resolver);
     this.#onError = onError;
-    const pin = new Pin(this.#transport, resolver, this.stopped, () => {
+    const pin = new Pin(this.#transport, resolver, this.stopped, config.timeoutMs, () => {
       for (const lease of this.holdings.all()) lease.lose("restored", RESTORED);
     });
     const finder = new Finder(this.#transport, resolver, pin);
@@ -74,6 +74,7 @@ export class Session {
     const code = cause instanceof LeaseholdError ? cause.code : "internal";
     const type = REPORTED_CLASSES.find((each) => cause instanceof each) ?? LeaseholdError;
     const error = new type(code, this.#transport.redact(`${what}: ${describe(cause)}`), { cause });
+    if (alsoUnavailable.has(cause as object)) alsoUnavailable.add(error);
     Promise.resolve(error).then(this.#onError).catch(warn);
   }
 

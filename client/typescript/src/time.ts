@@ -83,6 +83,11 @@ export class Scope extends AbortController {
     this.#cleanups.push(at(until, () => this.abort(TIMED_OUT)));
   }
 
+  /** Calls `action` after a duration, unless the scope has ended by then. */
+  after(ms: number, action: () => void): void {
+    onAbort(this.signal, at(now() + ms, action));
+  }
+
   [Symbol.dispose](): void {
     for (const cleanup of this.#cleanups) cleanup();
     this.abort(FINISHED);

@@ -22,21 +22,21 @@ export interface HttpResponse {
 
 /** A Failure is an attempt without a result. Another attempt or another server may succeed. */
 export class Failure extends Error {
-  /** The origin of the leader, if the server has redirected the request. */
-  readonly redirect: string | undefined;
-  /** How long to pause, if the server is overloaded. */
-  readonly pauseMs: number | undefined;
-
   constructor(
     readonly server: string,
     reason: string,
     /** Whether the request may have taken effect nevertheless. */
     public mayHaveArrived: boolean,
-    advice: { redirect?: string | undefined; pauseMs?: number } = {},
+    readonly advice: {
+      /** The origin of the leader, if the server has redirected the request. */
+      redirect?: string | undefined;
+      /** How long to pause, if the server is overloaded. */
+      pauseMs?: number;
+      /** Whether the server belongs to another cluster. */
+      isForeign?: boolean;
+    } = {},
   ) {
     super(`${server}: ${reason}`);
-    this.redirect = advice.redirect;
-    this.pauseMs = advice.pauseMs;
   }
 }
 

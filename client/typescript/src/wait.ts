@@ -1,113 +1,140 @@
-// Waits in the queue of a lease at one server.
+// Waits in the queue of a lease. A copy is one HTTP request of a waiting acquire. The client sends
+// the next copy before the latest copy reaches maxRequestWaitMs, or when a lookup of the request
+// casts doubt on it. Closing the last connection gives up the position, so the copies overlap:
 //
-// One request waits for at most maxRequestWaitMs. The server keeps a position until the longest
-// wait of all connections with the same request ID has ended, so a longer wait overlaps them:
+//   older  ├──────────────────────────────┤ closed by the client
+//   latest                      ├─overlap─┼────────── …
 //
-//   current ├─────────────── limit ───────────────┤ closed by the client
-//   next                                ├─overlap─┼────────── limit ─── …
+// The races:
 //
-// During the overlap, these races are possible:
-//
-//   - The lease is granted. Both connections report the same grant, and the first report counts.
-//   - The next connection fails. The current connection keeps the position while it is retried.
-//   - The current connection fails. The next connection takes over.
-//   - Both fail, or the server stops responding to probes. The caller retries at another server.
-//   - A probe is late, and another server leads. The request then waits at both (see attempts.ts).
+//   - Several copies report the grant. The first report counts, and a lookup never does.
+//   - The latest copy fails. It is retried while the older copies keep the position.
+//   - An older copy fails, is refused or stays silent. Only the latest copy decides the call.
+//   - A lookup overtakes its copy or the grant. The next copy is then needless, but harmless.
+//   - A lookup fails. That proves nothing about any copy, so nothing is closed or sent again.
 
 import * as api from "./api.js";
-import { type Expect, LATE_MS } from "./attempts.js";
+import { type Attempt, LATE_MS } from "./attempts.js";
 import type { Call } from "./call.js";
 import { ATTEMPT_TIMEOUT_MS, type Reply } from "./cluster.js";
-import { identityOf, type Pin, PROBE_TIMEOUT_MS } from "./pin.js";
+import { Gate } from "./gate.js";
+import { addressOf } from "./resolver.js";
 import type { Session } from "./session.js";
-import { backoff, now, Scope, sleep, waitFor } from "./time.js";
-import { describe } from "./transport.js";
+import { now, onAbort, Scope, sleep } from "./time.js";
 
 const OVERLAP_MS = 5000;
-/** With the timeout of a probe, this is less than the 5 s for which a new leader keeps a position. */
-const PROBE_INTERVAL_MS = 2000;
+const MAX_COPIES = 3;
+/** The interval and two timeouts fit into the 5 s for which a new leader keeps a position. */
+const LOOKUP_INTERVAL_MS = 2000;
+const MIN_LOOKUP_TIMEOUT_MS = 1000;
+/** The least time between two lookups of a client, however many requests wait. */
+const LOOKUP_SPACING_MS = 100;
 
-interface Connection {
-  reply: Promise<Reply<api.Grant>>;
-  state: "open" | "granted" | "failed";
-  /** When to open the next connection, or Infinity if this connection covers the whole wait. */
-  extendAt: number;
-  scope: Scope;
+interface Copy {
+  call: Call;
+  body: api.AcquireBody;
+  server: string;
+  sentAt: number;
+  sendNext(): void;
 }
 
-function hasEnded(connection: Connection): boolean {
-  return connection.state !== "open";
-}
+export class Waiters {
+  /** The latest copy of each waiting request, while that copy is open. */
+  readonly #copies = new Set<Copy>();
+  readonly #turns = new Gate(1);
+  #lookedUpAt = -Infinity;
+  /** The term and the round trip of the latest lookup that was served for the current waiters. */
+  #served: { term: string; tookMs: number } | undefined;
 
-/** Sends an acquire that waits until `waitUntil`, through any number of failovers. */
-export function waitInQueue(
-  session: Session,
-  call: Call,
-  body: api.AcquireBody,
-  waitUntil: number,
-): Promise<Reply<api.Grant>> {
-  const { cluster, maxRequestWaitMs: limit } = session;
-  const overlap = Math.min(OVERLAP_MS, limit / 2);
+  constructor(private readonly session: Session) {}
 
-  return cluster.retry(call, async (server, signal, expect) => {
-    using attempt = new Scope([signal]);
-    probeUntilSilent(cluster.pin, server, attempt.signal, expect).catch((error: unknown) =>
-      attempt.abort(new Error(`the health check failed (${describe(error)})`)),
-    );
-
-    const connect = (): Connection => {
-      const left = Math.max(Math.ceil(waitUntil - now()), 1);
-      const waitMs = Math.min(left, limit);
-      const request = api.acquire({ ...body, wait_ms: waitMs });
-      const scope = new Scope([attempt.signal]);
-      const reply = cluster.exchange(server, request, scope.signal, waitMs + ATTEMPT_TIMEOUT_MS);
-      const extendAt = left > limit ? now() + limit - overlap : Infinity;
-      const connection: Connection = { reply, state: "open", extendAt, scope };
-      const end = (state: Connection["state"]) => () => {
-        connection.state = state;
-        scope[Symbol.dispose]();
-      };
-      reply.then(end("granted"), end("failed"));
-      return connection;
+  /** Sends an acquire that waits until `waitUntil`, through any number of failovers. */
+  async wait(call: Call, body: api.AcquireBody, waitUntil: number): Promise<Reply<api.Grant>> {
+    const { cluster, maxRequestWaitMs: limit } = this.session;
+    const overlap = Math.min(OVERLAP_MS, limit / 2);
+    using whole = new Scope([call.signal]);
+    const scopes: Scope[] = []; // one for each copy and its retries, the oldest first
+    const keep = (count: number) => {
+      for (const scope of scopes.splice(0, scopes.length - count)) scope[Symbol.dispose]();
     };
+    if (this.#copies.size === 0) this.#served = undefined;
 
-    let current = connect();
-    for (let failures = 0; ;) {
-      await waitFor(current.reply, attempt.signal, current.extendAt);
-      if (hasEnded(current) || attempt.signal.aborted) return await current.reply;
+    return await new Promise((resolve) => {
+      const send = (earlier: Call, lookUpInMs: number) => {
+        const scope = new Scope([whole.signal]);
+        const own = { ...earlier, signal: scope.signal, waits: true };
+        scopes.push(scope);
+        keep(MAX_COPIES);
+        const attempt: Attempt<Reply<api.Grant>> = async (server, signal) => {
+          using latest = new Scope([signal]); // ends when this copy ends or the next is sent
+          const sendNext = () => {
+            latest.abort();
+            send({ ...own, mayHaveArrived: cluster.pin.doubt }, LOOKUP_INTERVAL_MS);
+          };
+          const left = Math.max(Math.ceil(waitUntil - now()), 1);
+          const waitMs = Math.min(left, limit);
+          latest.after(overlap, () => keep(1));
+          if (left > limit) latest.after(limit - overlap, sendNext);
+          const copy = { call: own, body, server, sentAt: now(), sendNext };
+          this.#monitor(copy, lookUpInMs, latest.signal).catch(() => undefined);
+          try {
+            const request = api.acquire({ ...body, wait_ms: waitMs });
+            return await cluster.exchange(server, request, signal, waitMs + ATTEMPT_TIMEOUT_MS);
+          } finally {
+            if (scope !== scopes.at(-1)) scope.abort(); // an older copy is not retried
+          }
+        };
+        const reply = cluster.retry(own, attempt);
+        reply.then(resolve, () => {
+          if (scope !== scopes.at(-1)) return;
+          [call.mayHaveArrived, call.unanswered] = [own.mayHaveArrived, own.unanswered];
+          resolve(reply); // with its error
+        });
+      };
+      send(call, LATE_MS);
+    });
+  }
 
-      call.mayHaveArrived = true; // from here on, the outcome of one connection is not the whole story
-      const next = connect();
-      await waitFor(Promise.race([current.reply, next.reply]), attempt.signal, now() + overlap);
-      if (next.state === "failed") {
-        current.extendAt = now() + backoff(failures++);
-      } else if (current.state !== "granted") {
-        current.scope.abort();
-        [current, failures] = [next, 0];
+  /** Looks a request up at regular intervals. It rejects when the signal aborts. */
+  async #monitor(copy: Copy, firstPause: number, signal: AbortSignal): Promise<never> {
+    this.#copies.add(copy);
+    onAbort(signal, () => this.#copies.delete(copy));
+    for (let pause = firstPause; ; pause = LOOKUP_INTERVAL_MS) {
+      await sleep(pause, signal);
+      using _turn = await this.#turns.enter(signal, Infinity);
+      await sleep(this.#lookedUpAt + LOOKUP_SPACING_MS - now(), signal);
+      await this.#lookUp(copy, signal);
+    }
+  }
+
+  /** Looks one request up, and sends again every request that may not be waiting at the leader. */
+  async #lookUp(own: Copy, signal: AbortSignal): Promise<void> {
+    const { cluster } = this.session;
+    const begun = (this.#lookedUpAt = now());
+    const previous = this.#served;
+    const onOutage = (error: unknown) => this.#copies.forEach(({ call }) => call.onOutage?.(error));
+    const call: Call = { signal, until: Infinity, mayHaveArrived: cluster.pin.doubt, onOutage };
+    const attempt = (server: string, signal: AbortSignal) => {
+      // Behind a load balancer, only a timeout leads to another node.
+      const patience = Math.max(MIN_LOOKUP_TIMEOUT_MS, now() - begun, 2 * (previous?.tookMs ?? 0));
+      const timeoutMs = Math.min(patience, ATTEMPT_TIMEOUT_MS);
+      return cluster.exchange(server, api.lookUp(own.body), signal, timeoutMs);
+    };
+    const reply = await cluster.retry(call, attempt).catch(() => signal.throwIfAborted());
+    if (reply) this.#served = { term: reply.term, tookMs: now() - reply.sentAt };
+
+    // The server that has served or refused the lookup is now the first in the order.
+    const leader = addressOf(cluster.finder.order[0] ?? own.server);
+    for (const copy of [...this.#copies].filter((each) => each.sentAt < (reply?.sentAt ?? begun))) {
+      // Without an earlier term, only a prompt lookup shows that there has been no election.
+      const isNewTerm = previous
+        ? reply?.term !== previous.term
+        : now() - copy.sentAt > 2 * LATE_MS;
+      const isMissing = copy === own && reply?.value.state !== "queued";
+      if (addressOf(copy.server) !== leader || (reply && (isNewTerm || isMissing))) {
+        copy.call.unanswered = true;
+        copy.sendNext();
       }
     }
-  });
-}
-
-/**
- * A server sends nothing while a request waits, and neither does a paused server. This function
- * rejects when the server fails a probe or belongs to another cluster, or when the signal aborts.
- */
-async function probeUntilSilent(
-  pin: Pin,
-  server: string,
-  signal: AbortSignal,
-  expect: Expect,
-): Promise<never> {
-  // All waits probe at the same moments, so that they share one request.
-  await sleep(LATE_MS - (now() % (LATE_MS / 3)), signal);
-  for (;;) {
-    const begun = now();
-    const response = await expect(pin.probe(server)).catch((error: unknown) => {
-      // A timeout that fires much too late shows that this process was blocked, not the server.
-      if (now() - begun < PROBE_TIMEOUT_MS + 250) throw error;
-    });
-    if (response && identityOf(response)) await pin.check(server, response, signal);
-    await sleep(PROBE_INTERVAL_MS - (now() % PROBE_INTERVAL_MS), signal);
   }
 }

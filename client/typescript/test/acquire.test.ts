@@ -1,10 +1,25 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Denied, LeaseLost, NotAcquired, OutcomeUnknown } from "../src/index.js";
-import { always, inTurn, problem, type Sent, World } from "./fake.js";
+import { Denied, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable } from "../src/index.js";
+import { always, type Answer, inTurn, problem, type Sent, World } from "./fake.js";
 
 function held(lease: object) {
   return problem(409, "held", { lease, retry_after_ms: 1234 });
+}
+
+/** Returns the response to the lookup of a request that waits. */
+function queued({ query }: Sent, term = "1"): Answer {
+  const body = [{ name: query.get("name"), holder: "me", state: "queued" }];
+  return { body, headers: { "x-leasehold-term": term, "x-leasehold-listed": "true" } };
+}
+
+/** Returns a rule under which acquires wait in the queue, unless `rule` decides otherwise. */
+function queue(rule: World["rule"] = () => undefined): World["rule"] {
+  return (r) => rule(r) ?? { acquire: "silence" as const, requests: queued(r) }[r.op];
+}
+
+function startWaiters(world: World, count: number): void {
+  for (let i = 0; i < count; i++) void world.client.acquire(`job/${i}`, { waitMs: Infinity });
 }
 
 function requestIds(requests: Sent[]): number {
@@ -67,7 +82,7 @@ test("a wait with a limit fails at a full queue", async (t) => {
 
 test("a long wait overlaps its connections, also if one of them fails", async (t) => {
   const world = new World(t, { maxRequestWaitMs: 20_000 });
-  world.rule = inTurn("acquire", "silence", "silence", "refuse", "silence");
+  world.rule = queue(inTurn("acquire", "silence", "silence", "refuse"));
   void world.client.acquire("job", { waitMs: 45_000 });
   await world.advance(40_000);
   const sent = world.of("acquire");
@@ -84,28 +99,130 @@ test("a long wait overlaps its connections, also if one of them fails", async (t
   assert.equal(requestIds(sent), 1);
 });
 
-test("waits share their probes, and leave a silent server within 4 s", async (t) => {
+for (const count of [1, 200]) {
+  test(`${count} healthy waiters only look their requests up, in turn`, async (t) => {
+    const world = new World(t);
+    world.rule = queue();
+    startWaiters(world, count);
+    await world.advance(21_000);
+    const lookups = world.of("requests");
+    assert.equal(world.sent.length, count + lookups.length);
+    assert.equal(new Set(lookups.map(({ query }) => query.get("name"))).size, count);
+    assert.equal(lookups.length, count === 1 ? 11 : 207);
+    assert.ok(world.sent.every(({ closedAt }) => closedAt === undefined));
+  });
+
+  for (const servers of ["a:1,b:1,c:1", "balancer:1"]) {
+    test(`${count} waiters at ${servers} follow a frozen leader's successor in time`, async (t) => {
+      const world = new World(t, { servers });
+      world.rule = queue();
+      startWaiters(world, count);
+      await world.advance(2400);
+      const older = world.sent.splice(0).filter(({ op }) => op === "acquire");
+      world.leader = "c";
+      const frozen = inTurn(
+        "requests",
+        "silence",
+        servers === "balancer:1" ? "silence" : undefined,
+      );
+      world.rule = queue((r) => {
+        if (r.host === "a") return "silence";
+        if (r.op !== "requests") return undefined;
+        return (r.host === "balancer" ? frozen(r) : undefined) ?? queued(r, "2");
+      });
+      await world.advance(4500);
+      assert.equal(requestIds(world.of("acquire")), count);
+      assert.ok(
+        older.every(({ closedAt }) => closedAt === undefined),
+        "the copies must overlap",
+      );
+      await world.advance(30_000);
+      assert.equal(world.of("acquire").length, count);
+      assert.equal(requestIds([...older, ...world.of("acquire")]), count);
+      assert.ok(older.every(({ closedAt }) => closedAt !== undefined));
+    });
+  }
+}
+
+for (const state of ["unknown", "granted", "ended"]) {
+  test(`a wait on a dead connection is sent again if its request is ${state}`, async (t) => {
+    const world = new World(t, { servers: "balancer:1" });
+    const body = state === "unknown" ? [] : [{ name: "job", holder: "me", state, token: 99 }];
+    const first = inTurn("acquire", "silence");
+    world.rule = (r) => (r.op === "requests" ? { body } : first(r));
+    const lease = await world.settle(world.client.acquire("job", { waitMs: 60_000 }));
+    assert.notEqual(lease.token, 99, "a grant must not come from a lookup");
+    assert.ok(world.now < 400, `the acquire took ${world.now} ms`);
+    assert.equal(requestIds(world.of("acquire")), 1);
+  });
+}
+
+for (const delayMs of [500, 1500]) {
+  test(`lookups that take ${delayMs} ms cost one more copy`, async (t) => {
+    const world = new World(t, { servers: "a:1" });
+    world.rule = queue((r) => (r.op === "requests" ? { ...queued(r), delayMs } : undefined));
+    startWaiters(world, 1);
+    await world.advance(60_000);
+    assert.equal(world.of("acquire").length, 2);
+    assert.ok(world.of("requests").every(({ at, closedAt }) => at < 5000 || !closedAt));
+  });
+}
+
+test("a request that is never queued keeps at most three copies open", async (t) => {
   const world = new World(t);
-  world.rule = ({ op }) => (op === "livez" ? { delayMs: 1 } : "silence");
-  const leases = ["x", "y"].map((name) => world.client.acquire(name, { waitMs: 60_000 }));
-  await world.advance(2001);
-  assert.deepEqual(
-    world.of("livez").map(({ at }) => at),
-    [300, 2000],
-  );
-  world.rule = ({ host }) => (host === "a" ? "silence" : undefined);
-  await world.settle(Promise.all(leases));
-  assert.equal(world.now, 6000);
-  assert.equal(requestIds(world.of("acquire")), 2);
+  world.rule = always("acquire", "silence");
+  startWaiters(world, 1);
+  await world.advance(20_000);
+  assert.equal(world.of("acquire").length, 11);
+  assert.equal(world.of("acquire").filter(({ closedAt }) => !closedAt).length, 3);
+});
+
+for (const [what, fate] of Object.entries({
+  "gets no response": "silence",
+  "meets overload": problem(503, "overloaded"),
+  "is refused": problem(403, "forbidden"),
+  "is blocked by a proxy": { status: 403, headers: { "x-leasehold-cluster": undefined } },
+} as const)) {
+  test(`a waiter keeps its only copy if the lookup ${what}`, async (t) => {
+    const world = new World(t, { servers: "a:1" });
+    world.rule = queue(always("requests", fate));
+    startWaiters(world, 1);
+    await world.advance(30_000);
+    assert.deepEqual(
+      world.of("acquire").map(({ closedAt }) => closedAt),
+      [undefined],
+    );
+    assert.ok(world.of("requests").length > 5 && world.of("requests").length < 150);
+  });
+}
+
+test("a wait at a frozen cluster is reported, and its outcome is unknown", async (t) => {
+  const world = new World(t);
+  world.rule = queue();
+  const waits = ["x", "y"].map((name) => world.client.acquire(name, { waitMs: 20_000 }));
+  await world.advance(1000);
+  world.rule = () => "silence";
+  await world.advance(9000);
+  const reported = world.reports.map(({ message }) => message.split(":")[0]);
+  assert.deepEqual(reported, ["wait for x", "wait for y"]);
+  for (const result of await world.settle(Promise.allSettled(waits))) {
+    assert.ok(result.status === "rejected" && result.reason instanceof OutcomeUnknown);
+    assert.ok(!(result.reason instanceof Unavailable));
+  }
+  assert.equal(world.now, 30_000);
+});
+
+test("a refusal at the end of an extended wait is the error of the call", async (t) => {
+  const world = new World(t, { maxRequestWaitMs: 20_000 });
+  world.rule = queue(inTurn("acquire", "silence", "silence", problem(401, "unauthenticated")));
+  await assert.rejects(world.settle(world.client.acquire("job", { waitMs: Infinity })), Denied);
 });
 
 test("a blocked event loop does not cost a wait its position", async (t) => {
-  const world = new World(t);
-  world.rule = always("acquire", "silence");
+  const world = new World(t, { servers: "a:1" });
+  world.rule = queue(inTurn("requests", undefined, "silence"));
   void world.client.acquire("job", { waitMs: 60_000 });
-  await world.advance(1000);
-  world.rule = inTurn("livez", "silence");
-  await world.advance(1000);
+  await world.advance(2500);
   world.now += 3000;
   await world.advance(10_000);
   assert.deepEqual(

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { OutcomeUnknown, Unavailable } from "../src/index.js";
-import { always, type Answer, inTurn, problem, World } from "./fake.js";
+import { always, type Answer, type Fate, inTurn, problem, World } from "./fake.js";
 
 const stranger = { headers: { "x-leasehold-cluster": "X" } };
 const unlisted = { ...problem(421, "other_cluster"), ...stranger };
@@ -20,6 +20,34 @@ test("the majority chooses the cluster without waiting for a silent node", async
   assert.equal(lease.clusterId, "C");
   assert.equal(world.now, 0);
   assert.equal(world.of("acquire")[1]?.headers["X-Leasehold-Cluster"], "C");
+});
+
+for (const [servers, timeoutMs, limit] of [
+  ["a:1,silent:1", 10_000, 250],
+  ["dead:1,silent:1,a:1", 10_000, 650],
+  ["a:1,silent:1,silent:2", 10_000, 1000],
+  ["a:1,silent:1,silent:2", 1000, 250],
+] as const) {
+  test(`a vote among ${servers} fits into a timeout of ${timeoutMs} ms`, async (t) => {
+    const world = new World(t, { servers, timeoutMs });
+    const fates: Record<string, Fate> = { dead: "refuse", silent: "silence" };
+    world.rule = (r) => fates[r.host] ?? { ...world.success(r), headers: {} };
+    await world.settle(world.client.acquire("job"));
+    assert.ok(world.now <= limit, `the acquire took ${world.now} ms`);
+  });
+}
+
+test("a nearby node of another cluster does not outvote a distant majority", async (t) => {
+  const world = new World(t);
+  world.rule = (r) => (r.host === "a" ? unlisted : { ...world.success(r), delayMs: 800 });
+  assert.equal((await world.settle(world.client.acquire("job"))).clusterId, "C");
+});
+
+test("a client on a slow link votes once", async (t) => {
+  const world = new World(t, { servers: "first:1,second:1" });
+  world.rule = (r) => ({ ...world.success(r), headers: {}, delayMs: 900 });
+  for (const name of ["x", "y", "z"]) await world.settle(world.client.acquire(name));
+  assert.equal(world.of("livez").length, 2);
 });
 
 test("after a tie between clusters, nothing is written", async (t) => {
@@ -57,7 +85,7 @@ test("a waiter leaves the queue of an older server of another cluster", async (t
   };
   const lease = await world.settle(world.client.acquire("job", { waitMs: 60_000 }));
   assert.equal(lease.clusterId, "C");
-  assert.equal(world.of("acquire")[0]?.closedAt, 300);
+  assert.ok((world.of("acquire")[0]?.closedAt ?? Infinity) < 400);
 });
 
 for (const lookupMs of [200, 2500]) {
@@ -106,6 +134,16 @@ test("after a restore, old leases are lost and new calls succeed", async (t) => 
   await world.advance(4000);
   assert.throws(() => lease.check(), { code: "restored" });
   assert.equal((await world.settle(world.client.acquire("job"))).state, "held");
+});
+
+test("a node of another life does not win a vote by responding first", async (t) => {
+  const world = new World(t);
+  const lease = await world.settle(world.client.acquire("job"));
+  const restored = { headers: { "x-leasehold-life": "L2" } };
+  const slow = always("livez", { delayMs: 1500 });
+  world.rule = (r) => (r.host === "a" ? restored : slow(r));
+  await world.advance(30_000);
+  assert.equal(lease.state, "held");
 });
 
 test("one node of another life is ignored", async (t) => {
@@ -229,3 +267,58 @@ for (const [what, fate, error] of [
     await assert.rejects(world.settle(world.client.get("job")), Unavailable);
   });
 }
+
+const outages: Record<string, World["rule"]> = {
+  "a proxy without a leader": () => ({ status: 503, ...anonymous }),
+  "a port that accepts and closes": () => "reset",
+  "a frozen node": () => "silence",
+};
+
+for (const [what, rule] of Object.entries(outages)) {
+  for (const waitMs of [0, 20_000]) {
+    test(`${what} gives a first wait of ${waitMs} ms an error of both classes`, async (t) => {
+      const world = new World(t);
+      world.rule = rule;
+      const failure = () =>
+        world.settle(world.client.acquire("job", { waitMs })).catch((error: unknown) => error);
+      for (const error of [await failure(), ...world.reports]) {
+        assert.ok(error instanceof Unavailable && error instanceof OutcomeUnknown);
+        assert.deepEqual([error.name, error.code], ["OutcomeUnknown", "outcome_unknown"]);
+        assert.ok(!(error instanceof class extends Unavailable {}));
+      }
+      const failedAt = world.now;
+      await world.settle(world.client.close());
+      assert.ok(world.now - failedAt <= 500, `close took ${world.now - failedAt} ms`);
+    });
+  }
+
+  test(`${what} gives a later write only OutcomeUnknown`, async (t) => {
+    const world = new World(t);
+    await world.settle(world.client.acquire("first"));
+    world.rule = rule;
+    await assert.rejects(
+      world.settle(world.client.acquire("job")),
+      (error) => error instanceof OutcomeUnknown && !(error instanceof Unavailable),
+    );
+  });
+}
+
+test("a first write that only another cluster may have applied is Unavailable too", async (t) => {
+  const world = new World(t);
+  const leaderless = always("acquire", problem(503, "no_leader"));
+  const first = inTurn("acquire", stranger);
+  world.rule = (r) => first(r) ?? (r.host === "a" ? unlisted : leaderless(r));
+  await assert.rejects(
+    world.settle(world.client.acquire("job")),
+    (error) => error instanceof OutcomeUnknown && error instanceof Unavailable,
+  );
+});
+
+test("close releases the grant of a first write whose responses were all lost", async (t) => {
+  const world = new World(t);
+  const known = { body: [{ name: "job", holder: "me", token: 9 }] };
+  world.rule = ({ op }) => ({ acquire: "reset" as const, requests: known })[op];
+  await assert.rejects(world.settle(world.client.acquire("job")), Unavailable);
+  await world.settle(world.client.close());
+  assert.equal(world.of("release")[0]?.body.token, 9);
+});

@@ -162,28 +162,44 @@ test("a lease survives behind a load balancer whose probes reach a frozen node",
   lease.check();
 });
 
-test("a slow leader that is listed under an alias gets no second copy", async (t) => {
-  const world = new World(t, { servers: "alias:1,b:1,c:1" });
-  const headers = { "x-leasehold-node": "a", "x-leasehold-listed": "true" };
-  world.rule = (r) =>
-    r.host === "alias" ? { ...world.success(r), headers, delayMs: r.at && 900 } : undefined;
-  await world.settle(world.client.acquire("one"));
-  await world.advance(1);
-  await world.settle(world.client.acquire("two"));
-  assert.equal(hosts(world.of("acquire")), "alias,alias");
-});
+for (const role of ["leader", "follower"]) {
+  test(`a call leaves a silent proxy for another proxy, which reaches a ${role}`, async (t) => {
+    const world = new World(t, { servers: "first:1,second:1" });
+    const headers = { "x-leasehold-node": "a", "x-leasehold-listed": "true" };
+    world.rule = (r) => ({ ...world.success(r), headers });
+    await world.settle(world.client.acquire("one"));
+    const status = always("status", { body: { role, leader: { id: "a", address: "a:1" } } });
+    world.rule = (r) => (r.host === "first" ? "silence" : status(r));
+    await world.settle(world.client.acquire("two"));
+    assert.equal(hosts(world.of("acquire")), "first,first,second");
+    assert.equal(world.now, 300);
+  });
+}
 
 test("a waiter keeps its position if a copy of its request meets overload", async (t) => {
   const world = new World(t);
   t.mock.method(Math, "random", () => 0.5);
   world.leader = "b";
   world.rule = (r) => {
-    if (r.host === "a") return { ...world.success(r), delayMs: r.op === "livez" ? 1900 : 2300 };
+    if (r.host === "a") return { ...world.success(r), delayMs: 2300 };
     return r.op === "acquire" ? overloaded : undefined;
   };
   await world.settle(world.client.acquire("job", { waitMs: 60_000, ttlMs: 60_000 }));
   assert.equal(hosts(world.of("acquire")), "a,b,b");
   assert.equal(world.of("acquire")[0]?.closedAt, undefined);
+});
+
+test("releases do not wait behind acquires that an overloaded leader refuses", async (t) => {
+  const world = new World(t);
+  const lease = await world.settle(world.client.acquire("done"));
+  world.rule = always("acquire", overloaded);
+  for (let i = 0; i < 80; i++) world.client.acquire(`job/${i}`).catch(() => undefined);
+  await world.advance(1000);
+  await world.settle(lease.release());
+  assert.deepEqual(
+    world.of("release").map(({ at }) => at),
+    [1000],
+  );
 });
 
 test("a call returns to a load balancer if the target of its redirect is silent", async (t) => {
