@@ -227,7 +227,7 @@ func (p *program) snapshotRestoreCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "restore",
 		Usage:     "create the data directory of a one-node cluster from a backup",
-		UsageText: "leasehold snapshot restore --id ID --address HOST:PORT --data DIR [--above TOKEN] FILE",
+		UsageText: "leasehold snapshot restore --id ID --address HOST:PORT --data DIR [--above TOKEN] [--trial] FILE",
 		Description: `All leases are revoked, and registers keep their values. New fencing tokens start above the
 current time in microseconds. They are therefore higher than all tokens of the old cluster,
 provided that this machine's clock is correct.
@@ -235,12 +235,15 @@ provided that this machine's clock is correct.
 Stop all nodes of the old cluster first. Then start the restored node, and start the other
 nodes with --join and empty data directories.
 
+To test a backup, add --trial. The real cluster can then keep running.
+
 If FILE is "-", the backup is read from standard input.`,
 		Flags: []urfave.Flag{
 			&urfave.StringFlag{Name: "id", Destination: &to.Node.ID, Usage: "the `ID` of the restored node"},
 			&urfave.StringFlag{Name: "address", Destination: &to.Node.Address, Usage: "the `HOST:PORT` at which clients and other nodes reach the restored node"},
 			&urfave.StringFlag{Name: "data", Destination: &to.Path, Usage: "the new data directory `DIR`, which must be empty or not exist"},
 			&urfave.GenericFlag{Name: "above", Value: (*token)(&to.Above), Usage: "start new tokens above `TOKEN`, which must be higher than every token that your resources have seen; needed if the clock of this machine or of the old cluster was wrong"},
+			&urfave.BoolFlag{Name: "trial", Usage: "create an unrelated cluster with a new cluster ID, instead of continuing the cluster of the backup"},
 		},
 		Action: func(c *urfave.Context) error { return p.snapshotRestore(c, to) },
 	}
@@ -255,6 +258,13 @@ func (p *program) snapshotRestore(c *urfave.Context, to *cluster.Restoration) er
 	if err != nil {
 		return err
 	}
+	if c.Bool("trial") {
+		state := backup.Snapshot()
+		state.ClusterID, state.Hash = "", 0 // cluster.Restore then chooses a new ID.
+		if backup, err = lease.Restore(state.Header, state.Parts()); err != nil {
+			return err
+		}
+	}
 	begin, err := cluster.Restore(backup, *to)
 	if _, wrong := errors.AsType[*cluster.RestorationError](err); wrong {
 		return asUsageError(c, err)
@@ -264,5 +274,8 @@ func (p *program) snapshotRestore(c *urfave.Context, to *cluster.Restoration) er
 	}
 	_, err = plain.Fprintf(p.stdout, "%s is now the data directory of %s, a one-node cluster. Its tokens start after %d.\n"+
 		"Restore on this node only. Start the other nodes with --join and empty data directories.\n", to.Path, to.Node.ID, begin)
+	if err == nil && c.Bool("trial") {
+		_, err = plain.Fprintf(p.stdout, "This is a trial with the new cluster ID %s. Do not use its tokens for real resources.\n", backup.ClusterID())
+	}
 	return err
 }

@@ -73,6 +73,33 @@ func TestSnapshot_RestoredTwice(t *testing.T) {
 	}
 }
 
+// A trial runs beside the real cluster, although it is given that cluster's address. It keeps its new
+// cluster ID across a restart and in its own backups.
+func TestSnapshot_Restore_TrialIsAnUnrelatedCluster(t *testing.T) {
+	t.Parallel()
+	dir, address := t.TempDir(), unusedAddress(t)
+	file, data := filepath.Join(dir, "backup"), filepath.Join(dir, "trial")
+	original := startSingleNode(t)
+	held := original.acquire(t, "jobs/a")
+	run(t, original.address, "register", "put", "--token", number(held.Token), "results", "42").expect(t, exitDone, "", "")
+	save(t, original.address, file)
+	run(t, "", "snapshot", "restore", "--trial", "--id", "n1", "--address", address, "--data", data, file).
+		expect(t, exitDone, "trial with the new cluster ID", "")
+	var ids []string
+	for range 2 {
+		trial := start(t, data, address, "--join", original.address)
+		run(t, address, "register", "get", "results").expect(t, exitDone, "42", "")
+		run(t, address, "renew", "--holder", held.Holder, "--token", number(held.Token), held.Name).expect(t, exitLost, "", "restored from the backup")
+		run(t, address, "register", "get", "--cluster-id", held.ClusterID, "--timeout", "1s", "results").expect(t, exitUnavailable, "", "")
+		ids = append(ids, save(t, address, file).ClusterID)
+		trial.stop(t)
+	}
+	if ids[0] == held.ClusterID || ids[1] != ids[0] {
+		t.Errorf("the trial had the cluster IDs %v, want one ID that differs from %s", ids, held.ClusterID)
+	}
+	original.acquire(t, "jobs/b")
+}
+
 // A backup of a stopped node's directory includes the state from both its snapshot and its log. The
 // directory stays unchanged.
 func TestSnapshot_Save_FromAStoppedNode(t *testing.T) {

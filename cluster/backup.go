@@ -135,6 +135,8 @@ func (e *RestorationError) Error() string { return e.reason.Error() }
 // Restore creates the data directory of a new single-node cluster from the state of a backup. It
 // modifies state so that no lease is held. All future tokens are greater than the number that it
 // returns. If it fails, either nothing was written, or the error says what to delete.
+//
+// If state has no cluster ID, the result is a trial: an unrelated cluster with a new ID.
 func Restore(state *lease.Table, to Restoration) (uint64, error) {
 	if err := cmp.Or(membership.CheckID(to.Node.ID), membership.CheckAddress("the address of node "+to.Node.ID, to.Node.Address)); err != nil {
 		return 0, &RestorationError{err}
@@ -144,9 +146,12 @@ func Restore(state *lease.Table, to Restoration) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+	incarnation, isTrial := membership.RestoredID(after), state.ClusterID() == ""
 	e := endAllGrants(state, to.Node, lease.Entry{Index: after, Term: state.Applied().Term + 1, At: now.UnixMilli()})
+	if isTrial {
+		incarnation = state.ClusterID() // Other nodes recognize a trial by this (membership/stranger.go).
+	}
 
-	incarnation := replica.RandomID()
 	dir := &disk.Folder{Path: to.Path, Logger: hclog.NewNullLogger()}
 	id := Identity{
 		ID: to.Node.ID, Address: to.Node.Address, Incarnation: incarnation, ClusterID: state.ClusterID(), Formed: true,
@@ -204,7 +209,7 @@ func endAllGrants(state *lease.Table, node Peer, e lease.Entry) lease.Entry {
 	for r := range before.AllRegisters() {
 		apply(lease.Write{Register: r.Name, Value: r.Value, Token: first})
 	}
-	apply(lease.Lead{Node: node.ID, Address: node.Address, ClusterID: before.ClusterID})
+	apply(lease.Lead{Node: node.ID, Address: node.Address, ClusterID: cmp.Or(before.ClusterID, replica.RandomID())})
 	return e
 }
 

@@ -40,7 +40,7 @@
 //	membership          membership/membership.go, change.go
 //	stepping down       transfer.go, health/watchdog.go, health/stall.go
 //	upgrades            level.go, replica/storedlevel.go
-//	backup and restore  backup.go, membership/life.go, membership/stranger.go
+//	backup and restore  backup.go, membership/life.go, membership/watch.go, membership/stranger.go
 //	lab mode            lab.go, trace.go
 //
 // The workarounds for the Raft library are in internal/raftfix, with a few exceptions.

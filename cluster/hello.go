@@ -15,7 +15,7 @@ func (n *Node) hello() transport.Hello {
 	if n.cfg.Keys != nil {
 		h.Keys = n.cfg.Keys().ID
 	}
-	isStopping := id.Conflict != "" || n.Err() != nil // Such a node must not stop others.
+	isStopping := id.Conflict != "" || n.members.IsGivingWay() || n.Err() != nil // Such a node must not stop others.
 	if n.replica.Started() && !isStopping {
 		n.health.Report(&h)
 		h.WorkMillis = n.work.recent().Milliseconds()

@@ -1,13 +1,10 @@
 package cluster_test
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
@@ -119,11 +116,7 @@ func TestSoleInitialMember_SilentJoinAddresses_Waits(t *testing.T) {
 // restoreAs makes a data directory for a node from a backup.
 func restoreAs(t *testing.T, id string, backup func() *lease.Table) *cluster.Folder {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), id)
-	if _, err := cluster.Restore(backup(), cluster.Restoration{Node: cluster.Peer{ID: id, Address: clustertest.AddressOf(id)}, Path: path}); err != nil {
-		t.Fatal(err)
-	}
-	return &cluster.Folder{Path: path, Logger: hclog.NewNullLogger()}
+	return restoreBackup(t, backup(), id, clustertest.AddressOf(id))
 }
 
 // Each restore begins a new life of the cluster, which has the same cluster ID but its own log (see
@@ -234,14 +227,16 @@ func TestRestore_OldNodesReturn_StayDown(t *testing.T) {
 }
 
 // A node with data from before the restore starts while the restored node is down. It has no quorum,
-// so it stops when the restored node returns.
+// so it does not keep the restored node down. It stops when the restored cluster has a second member.
 func TestRestore_OldMinorityStartsFirst_Stops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := restoredOnN1(t)
 		c.Stop("n1")
 		n2 := c.Start("n2")
 		time.Sleep(5 * time.Second)
-		c.Start("n1")
+		mustAllServe(t, c.Start("n1"))
+		c.Wipe("n3")
+		c.Start("n3")
 		if err := awaitFailure(t, n2); !asError(err, new(*cluster.ConflictError)) {
 			t.Errorf("n2 stops with %v, want a conflict", err)
 		}
@@ -269,39 +264,6 @@ func TestRestore_OldLifeHasAQuorum_RestoredNodeStaysDown(t *testing.T) {
 			expectConflict(t, c, "n1", "another life")
 		})
 	}
-}
-
-// The old nodes do not know the address of the restored node, so they would never find it and stop.
-// The restored node must therefore refuse to start while one of them is running.
-func TestRestore_OldMinorityCannotFindIt_RestoredNodeStaysDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := clustertest.New(t, 3, clustertest.Options{})
-		backup := backupOf(t, c.Leader())
-		time.Sleep(time.Second)
-		for _, id := range c.Running() {
-			c.Crash(id)
-		}
-		cfg := cluster.DefaultConfig()
-		cfg.ID, cfg.Address, cfg.Join = "n9", clustertest.AddressOf("n9"), []string{clustertest.AddressOf("n2")}
-		cfg.Network, cfg.Disk = c.Net.Host(cfg.Address), restoreAs(t, "n9", backup)
-		n9, err := cluster.Open(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.Until("the restored node serves", func() bool { return n9.Ready() == nil })
-		if err := n9.Close(); err != nil {
-			t.Fatal(err)
-		}
-
-		c.Start("n2")
-		time.Sleep(5 * time.Second)
-		if n9, err = cluster.Open(cfg); err == nil {
-			err = n9.Close()
-		}
-		if !asError(err, new(*cluster.ConflictError)) {
-			t.Errorf("the restored node starts with %v, want a conflict", err)
-		}
-	})
 }
 
 // A node refuses to start if it finds another cluster at the addresses of its --cluster list, even a

@@ -14,6 +14,7 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
+	"leasehold/lease"
 	"leasehold/transport"
 )
 
@@ -63,8 +64,13 @@ func servingStranger(t *testing.T, c *clustertest.Cluster, id, address string, d
 // restoreAt restores the current state of c for a node with the given ID and address.
 func restoreAt(t *testing.T, c *clustertest.Cluster, id, address string) *cluster.Folder {
 	t.Helper()
+	return restoreBackup(t, backupOf(t, c.Leader())(), id, address)
+}
+
+func restoreBackup(t *testing.T, backup *lease.Table, id, address string) *cluster.Folder {
+	t.Helper()
 	path := t.TempDir()
-	if _, err := cluster.Restore(backupOf(t, c.Leader())(), cluster.Restoration{Node: cluster.Peer{ID: id, Address: address}, Path: path}); err != nil {
+	if _, err := cluster.Restore(backup, cluster.Restoration{Node: cluster.Peer{ID: id, Address: address}, Path: path}); err != nil {
 		t.Fatal(err)
 	}
 	return &cluster.Folder{Path: path, Logger: hclog.NewNullLogger()}
@@ -124,7 +130,7 @@ func TestMisdirectedProbes_StopNeitherCluster(t *testing.T) {
 			n1 := transfer(t, c, "n1")
 			var disk cluster.Disk
 			if isCopy {
-				disk = restoreAt(t, c, "n3", "elsewhere:8000")
+				disk = restoreBackup(t, trialOf(t, c.Leader()), "n3", "elsewhere:8000")
 			}
 			stranger := servingStranger(t, c, "n3", "elsewhere:8000", disk)
 			dns.records.Store("n3:8000", "elsewhere:8000")

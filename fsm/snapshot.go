@@ -90,6 +90,9 @@ func ReadSnapshot(in io.Reader) (*lease.Table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the snapshot is damaged: %w", err)
 	}
+	if table.Hash() != header.Hash { // lease.Restore accepts a header without a hash.
+		return nil, errors.New("the snapshot is damaged: it has no state hash")
+	}
 	if _, err := r.in.ReadByte(); err != io.EOF {
 		return nil, errors.New("the snapshot is damaged: unexpected data after the last record")
 	}

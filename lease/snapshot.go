@@ -86,6 +86,9 @@ func (s *Snapshot) Parts() Parts {
 
 // Restore rebuilds a table from the header and the records of a snapshot. It fails if the records
 // are out of order or do not match the counts and the hash in the header.
+//
+// A header without a cluster ID and without a hash makes a table for a new cluster, which takes its
+// ID from the next [Lead].
 func Restore(h Header, p Parts) (*Table, error) {
 	t := &Table{clusterID: h.ClusterID, leader: h.Leader, leadEntry: h.LeadEntry, applied: h.Applied, level: h.Level}
 	for _, err := range []error{
@@ -98,7 +101,8 @@ func Restore(h Header, p Parts) (*Table, error) {
 			return nil, err
 		}
 	}
-	if got := t.Hash(); got != h.Hash {
+	isForNewCluster := h.ClusterID == "" && h.Hash == 0
+	if got := t.Hash(); got != h.Hash && !isForNewCluster {
 		return nil, fmt.Errorf("state hash is %016x, expected %016x", got, h.Hash)
 	}
 	return t, nil

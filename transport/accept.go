@@ -142,6 +142,9 @@ func (t *Transport) routePeer(c *conn, preamble frame) error {
 		return errors.Join(errPlainNode, refuse(c, errPlainNode, Hello{Formed: t.cfg.Self().Formed}))
 	}
 	channel, from, err := t.admit(preamble)
+	if errors.Is(err, net.ErrClosed) {
+		return err
+	}
 	if err != nil {
 		self := t.cfg.Self()
 		if from.Incarnation != "" && from.Incarnation == self.Incarnation && from.Address == self.Address {
@@ -190,6 +193,7 @@ func (t *Transport) admit(preamble frame) (channel string, from Hello, err error
 }
 
 func refuse(c *conn, reason error, self Hello) error {
+	self.Credential = ""
 	f, err := newRefusal(reason, self)
 	if err != nil {
 		return err
@@ -201,7 +205,9 @@ func refuse(c *conn, reason error, self Hello) error {
 // sendHello responds to a preamble or probe request that has already been read. The Hello is
 // sampled here, so it is newer than the request.
 func (t *Transport) sendHello(c *conn) error {
-	f, err := newFrame(kindOK, t.cfg.Self())
+	self := t.cfg.Self()
+	self.Credential = ""
+	f, err := newFrame(kindOK, self)
 	if err != nil {
 		return err
 	}

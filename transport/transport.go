@@ -36,7 +36,8 @@ type Config struct {
 	Credential func() string
 	// Admit returns nil if the peer that sent the Hello may use the channel, which is
 	// [ChannelRaft], [ChannelProbe] or [ChannelJoin]. Otherwise the text of the error is sent to
-	// the peer. Admit must be safe for concurrent use and must not block.
+	// the peer, except that [net.ErrClosed] closes the connection without a response or a warning.
+	// Admit must be safe for concurrent use and must not block.
 	Admit func(channel string, from Hello) error
 	// Expect is an additional check of a dialed node's Hello, which runs after the check of
 	// Target.Member. If it returns an error, the dial fails. It may be nil.

@@ -110,7 +110,7 @@ func (l *Links) peerAt(address string) string {
 		return id
 	}
 	for id, at := range l.listed() {
-		if at == address {
+		if at == address && id != at { // An address that is its own key belongs to no known node.
 			return id
 		}
 	}

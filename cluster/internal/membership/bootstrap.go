@@ -103,10 +103,14 @@ func (m *Manager) tryFormOrJoin(ctx context.Context, seen map[string]string) (wa
 	me := m.node.Identity()
 	responses := m.probeAll(ctx, m.configuredAddresses())
 	m.noteListedLife(responses)
-	var members []string // addresses
-	for _, r := range responses {
-		switch {
+	var members, trials []string // addresses
+	for i, r := range responses {
+		switch isInTrial := isTrial(r.hello.Founders, r.hello.ClusterID); {
 		case r.err != nil:
+		case isInTrial && !slices.Contains(m.cfg.Join, r.address):
+			responses[i].err = errors.New("the node at that address belongs to a trial restore, which is joined only by --join")
+		case isInTrial:
+			trials = append(trials, r.dialAddress())
 		case r.hello.Founders[me.ID] == me.Incarnation:
 			return "", m.bootstrapLate(r.hello)
 		case r.hello.Formed || r.hello.Founders != nil:
@@ -116,8 +120,11 @@ func (m *Manager) tryFormOrJoin(ctx context.Context, seen map[string]string) (wa
 	isSilentClaimant := func(r probeResponse) bool { return r.err != nil && slices.Contains(me.Claimants, r.address) }
 	stray := m.lastStray.Load()
 	hearsStray := stray != nil && time.Since(stray.at) < listenFor
-	m.mayForm.Store(len(members) == 0 && !hearsStray && !slices.ContainsFunc(responses, isSilentClaimant))
-	if len(members) > 0 {
+	m.mayForm.Store(len(members)+len(trials) == 0 && !hearsStray && !slices.ContainsFunc(responses, isSilentClaimant))
+	if len(members) > 0 && len(trials) > 0 {
+		return fmt.Sprintf("%s belongs to a trial restore, but %s does not; give this node the addresses of only one cluster", trials[0], members[0]), nil
+	}
+	if members = append(members, trials...); len(members) > 0 {
 		return m.join(ctx, members)
 	}
 	if len(m.cfg.Founders) == 0 {
@@ -241,6 +248,11 @@ func (m *Manager) configuredAddresses() []string {
 	return all
 }
 
+// givenAddresses returns the configured addresses, and those with which this life began.
+func (m *Manager) givenAddresses() []string {
+	return append(m.configuredAddresses(), slices.Sorted(maps.Values(m.node.Identity().FoundersAt))...)
+}
+
 func addressesByID(peers []replica.Peer) map[string]string {
 	addresses := make(map[string]string, len(peers))
 	for _, p := range peers {
@@ -336,7 +348,11 @@ func (m *Manager) probe(ctx context.Context, address string) (transport.Hello, e
 // probeEndpoint sends one probe. A refusal counts as a response if it identifies the node.
 func (m *Manager) probeEndpoint(ctx context.Context, address, endpoint string) probeResponse {
 	r := probeResponse{address: address, endpoint: endpoint}
-	probe, err := m.node.Transport.ProbeTarget(ctx, transport.Target{Address: address, Endpoint: endpoint, RoundTrip: replica.ProbeTimeout})
+	to := transport.Target{Address: address, Endpoint: endpoint, RoundTrip: replica.ProbeTimeout}
+	if h := m.lastMet.Load(); h != nil && h.Address == address {
+		to.Member.Address = address // An only member of an earlier version gives way only to such a probe.
+	}
+	probe, err := m.node.Transport.ProbeTarget(ctx, to)
 	if refused, ok := errors.AsType[*transport.RefusedError](err); ok && refused.From.Incarnation != "" {
 		r.hello = refused.From
 	} else if err != nil {
@@ -347,6 +363,7 @@ func (m *Manager) probeEndpoint(ctx context.Context, address, endpoint string) p
 		probe.Close()
 	}
 	if r.err == nil {
+		m.meet(r.hello)
 		r.err = m.checkResponder(address, r.hello)
 	}
 	return r

@@ -1,8 +1,10 @@
 package membership
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -19,8 +21,18 @@ func (m *Manager) Admit(channel string, from transport.Hello) error {
 			return err
 		}
 	}
-	m.noteClaim(from)
 	n, me := m.node, m.node.Identity()
+	hasOtherFounders := me.Founders != nil && from.Founders != nil && !shareFounder(me.Founders, from.Founders)
+	// A trial and another cluster ignore each other, and so does a stranger at an address that is watched.
+	isWatching := from.Running && from.To.ID == "" && from.Level > 0
+	isStranger := hasOtherFounders && from.ClusterID != me.ClusterID
+	if isStranger && (isTrial(me.Founders, me.ClusterID) || isTrial(from.Founders, from.ClusterID) || isWatching) {
+		return net.ErrClosed
+	}
+	if m.mayBeStoppedBy(from) {
+		m.meet(from)
+	}
+	m.noteClaim(from)
 	switch {
 	case m.isGivingWay.Load():
 		return errGivingWay
@@ -28,7 +40,7 @@ func (m *Manager) Admit(channel string, from transport.Hello) error {
 		return fmt.Errorf("two nodes have the ID %s: this node (%s) and the connecting node (%s)", me.ID, me.Address, from.Address)
 	case isOtherCluster(me, from):
 		return fmt.Errorf("%s belongs to cluster %s, but this node belongs to cluster %s", from.ID, from.ClusterID, me.ClusterID)
-	case me.Founders != nil && from.Founders != nil && !shareFounder(me.Founders, from.Founders):
+	case hasOtherFounders:
 		// A restore begins a new life (life.go). The leader of the old life would mistake the
 		// members of the new life for its own.
 		return fmt.Errorf("%s and %s belong to different lives of a cluster that was restored from a backup; stop the obsolete life, and let its nodes join on empty data directories", from.ID, me.ID)
@@ -98,7 +110,8 @@ func (m *Manager) find(servers []raft.Server, h transport.Hello) (raft.Server, b
 //     while the keys file is being changed. A node learns which keys the members have from its own
 //     probes, never from what a connecting node says about itself.
 //   - A probe needs no credential, and never carries one. A probe reveals no leases, and nodes with
-//     different keys must still detect each other (life.go).
+//     different keys must still detect each other. But a probe from another life can stop a node
+//     (life.go), so it carries a proof that is derived from the credential.
 //
 // Without TLS the credential is sent in plaintext, like the API keys of clients.
 
@@ -109,6 +122,21 @@ func (m *Manager) Credential() string {
 		return keys().NodeCredential()
 	}
 	return ""
+}
+
+// proofOf returns the proof of the life with these initial members, or "" without API keys. A node that
+// receives it cannot make the proof of another life.
+func (m *Manager) proofOf(founders map[string]string) string {
+	if m.cfg.Keys == nil {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, founders, m.Credential())))
+}
+
+// mayBeStoppedBy reports whether this node believes a connecting node that says it belongs to another life.
+// A sole initial member always does, because a restored node may lack the keys of the earlier life.
+func (m *Manager) mayBeStoppedBy(from transport.Hello) bool {
+	return m.cfg.Keys == nil || m.cfg.UsesTLS || m.isSoleFounder() || from.Credential == m.proofOf(from.Founders)
 }
 
 // checkCredential refuses a connection that needs the credential and does not have it.

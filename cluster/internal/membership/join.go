@@ -215,9 +215,5 @@ func (m *Manager) knownAddresses() []string {
 	for _, s := range m.storedConfig().servers {
 		all = append(all, string(s.Address))
 	}
-	all = append(all, m.configuredAddresses()...)
-	for _, p := range peersOf(m.node.Identity().FoundersAt) {
-		all = append(all, p.Address)
-	}
-	return all
+	return append(all, m.givenAddresses()...)
 }

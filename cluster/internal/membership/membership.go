@@ -80,13 +80,11 @@ type Manager struct {
 	// claims has capacity 1. It receives the hellos of nodes that expect a member of their own
 	// cluster at this node's address. life.go explains such claims.
 	claims chan transport.Hello
-	// isUnprovenRestore is true while a node that has not run since its restore checks for conflicts.
-	isUnprovenRestore atomic.Bool
-	// yielding is a semaphore (capacity 1) that guards yieldAfter, the time before which this node
-	// gives way to no other life (life.go).
-	yielding   chan struct{}
-	yieldAfter time.Time
-	// isGivingWay is true once this node has decided to stop for a later life. Saving that and exiting
+	// stage says how this node starts while it checks for conflicts (life.go), and is 0 afterwards.
+	stage atomic.Int32
+	// lastMet is the latest hello of another life, or nil.
+	lastMet atomic.Pointer[transport.Hello]
+	// isGivingWay is true once this node has decided to stop for another life. Saving that and exiting
 	// take time, during which the node must not complete a quorum of its own life.
 	isGivingWay atomic.Bool
 	// lastStray is the latest stray probe (stranger.go), or nil.
@@ -102,7 +100,7 @@ type Manager struct {
 
 // New returns the manager of a node. It starts no goroutines.
 func New(node *replica.Replica, cfg Config) *Manager {
-	return &Manager{node: node, cfg: cfg, yielding: make(chan struct{}, 1), claims: make(chan transport.Hello, 1)}
+	return &Manager{node: node, cfg: cfg, claims: make(chan transport.Hello, 1)}
 }
 
 // Introduce returns the part of this node's hello that says who the node is and where it belongs.
@@ -110,7 +108,7 @@ func (m *Manager) Introduce(id disk.Identity) transport.Hello {
 	h := transport.Hello{
 		ID: id.ID, Address: m.node.Address, Incarnation: id.Incarnation, ClusterID: id.ClusterID,
 		Founders: id.Founders, Formed: id.Formed, Listed: id.FoundersAt,
-		MemberSince: memberSince(id), AddressSince: id.AddressSince,
+		MemberSince: memberSince(id), AddressSince: id.AddressSince, Credential: m.proofOf(id.Founders),
 	}
 	if h.Listed == nil {
 		h.Listed, h.Undecided = addressesByID(m.cfg.Founders), !m.mayForm.Load()
@@ -199,8 +197,6 @@ func (m *Manager) Run(ctx context.Context) {
 	for {
 		select {
 		case <-tick.C:
-		case from := <-m.claims:
-			m.handleClaim(from)
 		case <-ctx.Done():
 			return
 		}
@@ -286,18 +282,11 @@ func (m *Manager) isOnlyVoter() bool {
 	return len(voters) == 1 && voters[0].ID == m.node.RaftID() && !m.lacksEarlierMove()
 }
 
-// HandleRefusal stops this node if a member refuses it as removed or stale, or if a later life of
-// the cluster runs at a member's address.
+// HandleRefusal stops this node if a member refuses it as removed or stale, or if it must give way to
+// the life of the refusing node.
 func (m *Manager) HandleRefusal(refused *transport.RefusedError) {
+	m.meet(refused.From)
 	me := m.node.Identity()
-	// A restored node that is not running has stopped itself, or may still do so.
-	if h := refused.From; isOtherLife(me, h) && h.Running && isAddressOf(refused.Address, h.Address) {
-		willYield := h.Alone && !m.cfg.Hello().NoQuorum
-		if m.compareLife(h) > 0 && !willYield {
-			m.isGivingWay.Store(true)
-			m.stopInConflict(m.describeOtherLife(h))
-		}
-	}
 	// A restore begins a new life of the cluster (life.go). Earlier versions refuse a node without
 	// checking that it belongs to their own life.
 	if me.ClusterID != "" && refused.From.ClusterID != me.ClusterID || !shareFounder(me.Founders, refused.From.Founders) {
@@ -350,7 +339,7 @@ func (m *Manager) Addressee(id raft.ServerID, address string) transport.Member {
 	return transport.Member{ID: name, Incarnation: incarnation, Address: address}
 }
 
-var errGivingWay = errors.New("the node is stopping, because it has found a later life of the cluster")
+var errGivingWay = errors.New("the node is stopping, because it has found another life of the cluster")
 
 // DialRaft opens a Raft connection to a member.
 func (m *Manager) DialRaft(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error) {

@@ -75,6 +75,13 @@ func (m *Manager) noteListedLife(responses []probeResponse) {
 	m.listedLife.Store(nil)
 }
 
+// isTrial reports whether a cluster was made by a restore with a new cluster ID, which marks it by
+// using that ID as the incarnation of its first node. A trial may reuse the node IDs and addresses of
+// the real cluster, so it responds to no other cluster, makes no claims, and is joined only by --join.
+func isTrial(founders map[string]string, clusterID string) bool {
+	return len(founders) == 1 && clusterID != "" && LifeID(founders, clusterID) == clusterID
+}
+
 // strayProbe is a probe that named this node's ID, but another address. The node forms no cluster
 // while such probes arrive, and does not join the cluster of their sender either.
 type strayProbe struct {

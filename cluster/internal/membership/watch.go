@@ -1,0 +1,89 @@
+package membership
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"slices"
+	"time"
+
+	"leasehold/cluster/disk"
+	"leasehold/cluster/internal/replica"
+	"leasehold/transport"
+)
+
+const (
+	watchInterval = time.Second
+	// occupiedInterval replaces watchInterval for an address at which this life or a stranger responds.
+	occupiedInterval = 30 * time.Second
+)
+
+// listOldAddresses adds the addresses that a restored node was given to FoundersAt, which every joining
+// node copies. Each address is its own key, which cannot be a node ID.
+func (m *Manager) listOldAddresses(id *disk.Identity) {
+	id.FoundersAt = map[string]string{id.ID: id.FoundersAt[id.ID]}
+	for _, address := range m.configuredAddresses() {
+		id.FoundersAt[address] = address
+	}
+}
+
+// watchedAddresses returns the addresses at which another life may run, except those of members.
+func (m *Manager) watchedAddresses() (all []string) {
+	me := m.node.Identity()
+	if len(me.Founders) == 1 && !isTrial(me.Founders, me.ClusterID) { // Every restored life has one initial member.
+		all = m.givenAddresses()
+	}
+	if h := m.lastMet.Load(); h != nil {
+		all = append(all, h.Address)
+		for _, p := range peersOf(h.Listed) {
+			all = append(all, p.Address)
+		}
+	}
+	skipped := make(map[string]bool)
+	for _, s := range m.node.Servers() {
+		skipped[string(s.Address)] = true
+	}
+	for id := range me.Founders { // A stranger with that ID would mistake the probe for a claim (noteClaim).
+		skipped[me.FoundersAt[id]] = true
+	}
+	return slices.DeleteFunc(all, func(address string) bool { return skipped[address] })
+}
+
+// Watch keeps probing for other lives, because an earlier life may return and not know where this life
+// runs. Each probe makes both nodes call meet.
+//
+// A node of an earlier version, or with other keys, does not stop when it is probed. So if an earlier life
+// keeps its quorum for longer than it needs to notice the loss of its nodes, this node stops instead.
+func (m *Manager) Watch(ctx context.Context) {
+	restsUntil := make(map[string]time.Time) // by address
+	var rival transport.Hello                // the first response of an earlier life that has had a quorum ever since
+	var rivalSince time.Time
+	for replica.Sleep(ctx, watchInterval) == nil {
+		due := slices.DeleteFunc(m.watchedAddresses(), func(address string) bool { return time.Now().Before(restsUntil[address]) })
+		hasRival := false
+		for _, r := range m.probeAll(ctx, due) {
+			switch h := r.hello; {
+			case h.ID == "" && !isTLSMismatch(r.err):
+			case !isOtherLife(m.node.Identity(), h):
+				restsUntil[r.address] = time.Now().Add(occupiedInterval)
+			case !h.Running || h.NoQuorum || m.isLater(h) || m.cfg.Hello().NoQuorum:
+			case rival.ID == "":
+				rival, rivalSince, hasRival = h, time.Now(), true
+			case rival.Incarnation == h.Incarnation:
+				hasRival = true
+				// Versions without a level do not report their quorum, but only a quorum appends entries.
+				if time.Since(rivalSince) > m.cfg.FailoverBound && (h.Level > 0 || h.LastIndex > rival.LastIndex) {
+					m.giveWay(h)
+				}
+			}
+		}
+		if !hasRival {
+			rival = transport.Hello{}
+		}
+	}
+}
+
+// isTLSMismatch reports whether a probe has reached a node with other TLS settings, which logs the attempt.
+func isTLSMismatch(err error) bool {
+	return errors.As(err, new(*transport.RefusedError)) || errors.As(err, new(*tls.CertificateVerificationError))
+}
