@@ -105,6 +105,7 @@ class World:
         self.requests = []
         self.warnings = []
         self.index = 0
+        self.term = 1
         self.connect()
 
     def connect(self, servers="a:1,b:1,c:1", **options):
@@ -135,11 +136,14 @@ class World:
         if request.path == "/v1/status":
             role = "leader" if request.node == self.leader else "follower"
             return 200, {"role": role, "leader": self.leader and {"address": f"{self.leader}:1"}}
+        if request.path.startswith("/v1/requests/"):
+            waiting = {copy.body["request_id"] for copy in self.sent("/v1/acquire") if copy.closed_at is None}
+            return 200, [{"holder": "me", "state": "queued"}] if request.path.split("/")[-1] in waiting else []
         self.index += 1
         body = {"ttl_ms": 10_000, "index": self.index, "token": self.index} | request.body
         if request.path == "/v1/renew-many":
             body["results"] = [item | {"renewed": True, "ttl_ms": 10_000} for item in body["renewals"]]
-        return 200, [] if request.path.startswith("/v1/requests/") else body
+        return 200, body
 
     @asynccontextmanager
     async def open(self, url, headers, body, on_send):
@@ -177,6 +181,7 @@ class World:
                 status, content, *more = (handler and await handler(request)) or self.normal(request)
             cluster, life = self.identity[url.hostname]
             headers = {"X-Leasehold-Cluster": cluster, "X-Leasehold-Life": life, **dict(*more)}
+            headers["X-Leasehold-Term"] = str(self.term)
             if listed and status not in (307, 503):
                 headers["X-Leasehold-Listed"] = "true"
             headers = {name.lower(): value for name, value in headers.items()}

@@ -84,20 +84,6 @@ async def test_long_wait_always_has_an_open_connection_even_if_an_extension_fail
 
 
 @on_fake_clock
-async def test_waiters_share_a_probe_and_leave_a_silent_server_with_the_rest_of_their_wait(world):
-    async def silent_a(request):
-        if request.node == "a":
-            await silence()
-
-    await world.acquire("first")
-    world.requests.clear()
-    world.handlers = {"/v1/acquire": silent_a, "/livez": silent_a}
-    await asyncio.gather(*(world.acquire(f"job{i}", wait=60) for i in range(5)))
-    assert len(world.sent("/livez")) == 1
-    assert [(r.at, r.body["wait_ms"]) for r in world.sent("/v1/acquire") if r.node == "b"] == [(2.3, 57_700)] * 5
-
-
-@on_fake_clock
 async def test_unlimited_wait_survives_an_outage_and_a_full_queue_and_reports_both(world):
     world.down = set("abc")
     world.script("/v1/acquire", *[problem(429, "too_many_waiters")] * 3, problem(410, "request_ended"))
@@ -118,9 +104,9 @@ async def test_limited_wait_fails_if_the_queue_is_full(world):
 @on_fake_clock
 async def test_grant_that_appears_after_a_cancellation_is_released(world):
     world.handlers["/v1/acquire"] = silence
-    world.script("/v1/requests", *[(200, [])] * 4, (200, [{"holder": "me", "state": "granted", "token": 42}]))
     with pytest.raises(TimeoutError):
         await asyncio.wait_for(world.acquire(wait=60), 1)
+    world.script("/v1/requests", *[(200, [])] * 4, (200, [{"holder": "me", "state": "granted", "token": 42}]))
     await asyncio.sleep(60)
     assert [request.body["token"] for request in world.sent("/v1/release")] == [42]
     assert len(world.sent("/v1/acquire")) == 1
@@ -132,6 +118,7 @@ async def test_close_waits_only_for_the_first_lookups(world):
     world.handlers["/v1/acquire"] = silence
     world.session.calls.spawn(world.acquire(wait=60))
     await asyncio.sleep(1)
+    world.requests.clear()
     await world.session.close()
     assert len(world.sent("/v1/requests")) == 2
     assert now() == pytest.approx(1.3)

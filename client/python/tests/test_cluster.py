@@ -1,9 +1,12 @@
 """Choosing a cluster, redirects, and bad responses."""
 
 import asyncio
+import copy
+import pickle
+from typing import Any
 
 import pytest
-from fake import KEY, World, on_fake_clock, problem, redirect, silence
+from fake import KEY, Sent, World, on_fake_clock, problem, redirect, silence
 
 from leasehold import Denied, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable
 from leasehold.tasks import now
@@ -86,7 +89,95 @@ async def test_vote_waits_a_limited_time_for_the_addresses_of_a_name(world: Worl
     world.identity["a"], world.down = ("c2", "c2"), {"nodes"}
     link = world.session.cluster.link
     await link.await_pin()
-    assert (link.identity.cluster, now()) == (("c1", 0.1) if lookup_time < 2 else ("c2", 2))
+    assert (link.identity.cluster, now()) == (("c1", 0.1) if lookup_time < 2 else ("c2", 1))
+
+
+@pytest.mark.parametrize(
+    ("servers", "timeout", "limit"),
+    [
+        ("a:1,b:1", 10, 0.3),
+        ("b:1,a:1", 10, 0.6),
+        ("dead:1,b:1,a:1", 10, 0.8),
+        ("a:1,b:1,c:1", 10, 1),
+        ("a:1,b:1,c:1", 1, 0.3),
+    ],
+)
+@on_fake_clock
+async def test_silent_servers_delay_the_vote_briefly(world: World, servers: str, timeout: int, limit: float) -> None:
+    world.connect(servers, timeout=timeout)
+    world.leader, world.lists, world.frozen, world.down = "a", False, {"b", "c"}, {"dead"}
+    await world.acquire()
+    assert now() <= limit
+
+
+@pytest.mark.parametrize(("near", "far"), [(0, 0.9), (1.2, 1.9)])
+@on_fake_clock
+async def test_near_stranger_does_not_outvote_a_distant_majority(world: World, near: float, far: float) -> None:
+    world.identity["a"] = ("c2", "c2")
+    world.handlers["/livez"] = lambda request: asyncio.sleep(near if request.node == "a" else far)
+    await world.acquire("first")
+    await world.acquire("second")
+    assert world.session.cluster.link.identity.cluster == "c1"
+    assert len(world.sent("/livez")) <= 4
+
+
+@pytest.mark.parametrize("wait", [0, 5])
+@pytest.mark.parametrize("outage", ["proxy", "closes", "frozen", "proxy, then no leader"])
+@on_fake_clock
+async def test_first_write_in_an_outage_raises_both_errors(world: World, outage: str, wait: int) -> None:
+    async def fail(_request: Sent) -> Any:
+        if outage == "closes":
+            raise Failure("the server has disconnected")
+        if outage == "frozen":
+            await silence()
+        return problem(503, "no_leader") if "leader" in outage and now() > 2 else (503, "a proxy", ANONYMOUS)
+
+    world.connect("a:1")
+    world.handlers = dict.fromkeys(["/v1/acquire", "/v1/requests", "/livez"], fail)
+    with pytest.raises(Unavailable, match="may or may not have taken effect") as raised:
+        await world.acquire(wait=wait)
+    for error in (raised.value, copy.copy(raised.value), pickle.loads(pickle.dumps(raised.value))):
+        assert isinstance(error, Unavailable) and isinstance(error, OutcomeUnknown)
+        assert type(error).__name__ == "OutcomeUnknown"
+    await world.session.close()
+    assert now() == pytest.approx(wait + 11)
+
+
+@on_fake_clock
+async def test_first_wait_at_nodes_without_a_cluster_raises_both_errors(world: World) -> None:
+    world.script("/v1/acquire", *[(*problem(503, "no_leader"), UNJOINED)] * 1000)
+    with pytest.raises(Unavailable, match="may have been granted") as raised:
+        await world.acquire(wait=5)
+    assert isinstance(raised.value, OutcomeUnknown)
+
+
+@pytest.mark.parametrize("first", [problem(504, "outcome_unknown"), problem(421, "other_cluster")])
+@on_fake_clock
+async def test_write_to_a_known_cluster_raises_only_outcome_unknown(world: World, first: Any) -> None:
+    second = Failure("broken") if first[0] == 421 else problem(503, "no_leader")
+    world.script("/v1/acquire", first, second, *[problem(503, "no_leader")] * 1000)
+    with pytest.raises(OutcomeUnknown) as raised:
+        await world.acquire()
+    assert not isinstance(raised.value, Unavailable)
+
+
+@on_fake_clock
+async def test_first_wait_at_a_cluster_without_a_leader_raises_only_outcome_unknown(world: World) -> None:
+    world.script("/v1/acquire", *[problem(503, "no_leader")] * 1000)
+    with pytest.raises(OutcomeUnknown) as raised:
+        await world.acquire(wait=5)
+    assert not isinstance(raised.value, Unavailable)
+
+
+@on_fake_clock
+async def test_close_releases_the_grant_of_a_first_write_whose_response_is_lost(world: World) -> None:
+    world.connect("a:1")
+    world.handlers["/v1/acquire"] = silence
+    world.script("/v1/requests", (200, [{"holder": "me", "state": "granted", "token": 42}]))
+    with pytest.raises(OutcomeUnknown):
+        await world.acquire()
+    await world.session.close()
+    assert [request.body["token"] for request in world.sent("/v1/release")] == [42]
 
 
 @on_fake_clock

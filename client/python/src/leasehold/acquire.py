@@ -1,4 +1,4 @@
-"""Acquiring a lease, waiting in its queue, and cleaning up after a failure.
+"""Acquiring a lease, and cleaning up after a failure.
 
 An `Acquisition` has one request ID, which it keeps through all retries, so that it causes at most
 one grant and keeps its position in the queue. It passes through these steps:
@@ -22,25 +22,33 @@ A reclaim can race with two other grants of the same holder:
 
 import asyncio
 import itertools
-import math
 import secrets
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 from urllib.parse import urlencode
 
-from .cluster import REPORT_INTERVAL, Attempt, Exchange, Search
-from .config import FOREVER, Options, millis, split_slot
-from .errors import InvalidArgument, LeaseholdError, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable, field
+from .cluster import REPORT_INTERVAL, Search
+from .config import FOREVER, Options, split_slot
+from .errors import (
+    InvalidArgument,
+    LeaseholdError,
+    LeaseLost,
+    NotAcquired,
+    OutcomeUnknown,
+    OutcomeUnknownAndUnavailable,
+    Unavailable,
+    field,
+)
 from .exchange import ATTEMPT_TIMEOUT, Request, Response
 from .holdings import Claim
 from .interrupt import cancel_on_loss
 from .lease import RECLAIMED, RESTORED, Grant, Keeper
+from .queueing import Wait
 from .session import Session
-from .tasks import backoff, discard, first_of, now
+from .tasks import backoff, first_of, now
 from .watch import read_leases
 
-OVERLAP = 5.0  # how long both connections of a long wait are open
 LIMIT_CODES = ("too_many_waiters", "too_many_leases", "quota_exceeded")
 
 # The pauses before each lookup of a failed acquire. Together they outlast the 5 s for which a new leader
@@ -87,13 +95,19 @@ async def acquire(session: Session, name: str, options: Options, until: float) -
             if not ((interrupted and now() < until - 1) or (error.code in LIMIT_CODES and until == FOREVER)):
                 # Other errors, such as Unavailable and Denied, describe only the latest request.
                 if in_doubt and not isinstance(error, NotAcquired | LeaseLost | InvalidArgument | OutcomeUnknown):
-                    raise OutcomeUnknown(f"{name} may have been granted: {error}", code=error.code) from error
+                    kind = OutcomeUnknownAndUnavailable if _found_no_cluster(session, error) else OutcomeUnknown
+                    raise kind(f"{name} may have been granted: {error}", code=error.code) from error
                 raise
             if now() >= report_at:
                 report_at = now() + REPORT_INTERVAL
                 session.warn(f"still waiting for {name}: {error}")
         await asyncio.sleep(backoff(failures))
     raise AssertionError("unreachable")
+
+
+def _found_no_cluster(session: Session, error: BaseException) -> bool:
+    found = session.cluster.link.has_found_cluster()
+    return isinstance(error, OutcomeUnknownAndUnavailable if found else Unavailable)
 
 
 class Acquisition:
@@ -137,13 +151,14 @@ class Acquisition:
         try:
             response = await self._negotiate()
             granted = response.result()
-        except BaseException:
+        except BaseException as error:
             # Even an attempt that got a 503 may have left the request in the queue.
             queued = "wait_ms" in self._body and self._request.first_sent_at is not None and response is None
             if self._request.unanswered or queued:
                 self.may_have_grant = True
                 self._session.abandon(self._id, self._name)
-                self._session.cleanups.spawn(self._withdraw())
+                hopeless = _found_no_cluster(self._session, error)
+                self._session.cleanups.spawn(self._withdraw_briefly() if hopeless else self._withdraw())
             raise
         try:
             return await self._keep(response, claim)
@@ -204,68 +219,23 @@ class Acquisition:
             self._session.holdings.end(lowest, own[lowest], RECLAIMED)
             self._body.update(reclaim=True, reclaim_token=own[lowest])
 
-    async def _call(self, request: Request, exchange: Exchange | None = None) -> Response:
+    async def _call(self, request: Request) -> Response:
         """Send the acquire or a request that prepares it. All of them outlast an outage for as long as the wait."""
         if not self._options.wait:
             return await self._cluster.call(request)
-        deadline = max(self._until, now()) + self._session.config.timeout
-        return await Search(self._cluster, request, deadline, exchange).run()
+        return await Search(self._cluster, request, max(self._until, now()) + self._session.config.timeout).run()
 
     async def _send(self, queue: bool) -> Response:
-        response = await self._call(self._request, self._wait_at if queue else None)
+        if queue:
+            response = await Wait(self._cluster, self._session.waiters, self._request, self._until, self._lookup).run()
+        else:
+            response = await self._call(self._request)
         if self._cluster.is_current(response):
             if response.status == 200:
                 self._session.holdings.saw_grant(response.body["name"], response.body["token"])
             elif lease := field(response.body, "lease", dict[str, Any]()):
                 self._session.holdings.saw_lease(lease, field(lease, "index", 0))
         return response
-
-    async def _wait_at(self, attempt: Attempt) -> Response:
-        """Wait in the queue at one server, for as long as that server passes its health checks.
-
-        A server limits the wait of one HTTP request, but keeps a position until the longest wait of all
-        connections with the request ID has ended. So a long wait overlaps its connections:
-
-            older  |------------ limit ------------| closed by the client
-            newer                        |-overlap-|---------- limit ---- ...
-
-        A grant is reported on both connections, and the first report counts. If the newer connection
-        fails, it is opened again. If the older connection fails, the newer one takes over.
-        """
-        limit = self._session.config.max_request_wait
-        overlap = min(OVERLAP, limit / 2)
-        connections: list[asyncio.Task[Response]] = []  # at most two, the older one first
-        open_at, close_at = now(), math.inf
-        monitor = self._cluster.tasks.spawn(self._cluster.monitor(attempt))
-
-        async def connect() -> Response:
-            wait = min(self._until - now(), limit)
-            self._body["wait_ms"] = max(millis(wait), 1)  # 0 would not be a wait
-            return await self._cluster.link.exchange(attempt.url, self._request, max(wait, 0) + ATTEMPT_TIMEOUT)
-
-        try:
-            while True:
-                moment = now()
-                if moment >= close_at:
-                    discard(connections.pop(0))
-                    close_at = math.inf
-                if moment >= open_at:
-                    connections.append(self._cluster.tasks.spawn(connect()))
-                    open_at = moment + (limit - overlap) if self._until - moment > limit else math.inf
-                    close_at = moment + overlap if len(connections) == 2 else math.inf
-                await first_of([monitor, *connections], min(open_at, close_at))
-                for connection in [c for c in connections if c.done()]:
-                    if len(connections) == 1 or (not connection.exception() and connection.result().status == 200):
-                        return connection.result()
-                    if connection is connections[-1]:
-                        open_at = now() + backoff(4)
-                    connections.remove(connection)
-                    close_at = math.inf
-                if monitor.done():
-                    raise monitor.result()
-        finally:
-            for task in (monitor, *connections):
-                discard(task)
 
     async def _keep(self, response: Response, claim: Claim) -> Grant:
         """Turn a successful response into a grant with a deadline that is safe and useful.
@@ -292,6 +262,14 @@ class Acquisition:
         self._session.keep(grant)
         return grant
 
+    async def _withdraw_briefly(self) -> None:
+        """Withdraw, but do not let a closing client wait out a second timeout for a cluster that it has not found."""
+        withdrawal = self._session.helpers.spawn(self._withdraw())
+        closing = self._session.helpers.spawn(self._session.closing.wait())
+        await first_of([withdrawal, closing])
+        closing.cancel()
+        await first_of([withdrawal], now() + min(1, self._session.config.timeout / 4))
+
     async def _withdraw(self) -> None:
         """Release the grant of a failed acquire, if the lookups find one."""
         failure = None  # why the request is not settled yet
@@ -314,10 +292,13 @@ class Acquisition:
         else:
             self._session.abandoned.pop(self._id, None)
 
+    def _lookup(self) -> Request:
+        path = f"/v1/requests/{self._id}?{urlencode({'name': self._name})}"
+        return Request(path, None, lambda body: isinstance(body, list))
+
     async def _release_if_granted(self) -> bool:
         """Look the request up, and report whether it is settled. A request makes at most one grant."""
-        path = f"/v1/requests/{self._id}?{urlencode({'name': self._name})}"
-        response = await self._cluster.call(Request(path, None, lambda body: isinstance(body, list)))
+        response = await self._cluster.call(self._lookup())
         for known in response.result():
             if field(known, "holder", "") != self._session.holder:
                 continue

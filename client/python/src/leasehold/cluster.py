@@ -21,15 +21,14 @@ from dataclasses import dataclass
 from urllib.parse import urljoin, urlsplit
 
 from .config import Config, parse_server
-from .errors import Failure, OutcomeUnknown, Unavailable, field
-from .exchange import ATTEMPT_TIMEOUT, LIVEZ, PROBE_TIMEOUT, STATUS, Link, Request, Response, Retry
+from .errors import Failure, OutcomeUnknown, OutcomeUnknownAndUnavailable, Unavailable, field
+from .exchange import ATTEMPT_TIMEOUT, PROBE_TIMEOUT, STATUS, Link, Request, Response, Retry
 from .holdings import Holdings
 from .tasks import Tasks, backoff, discard, first_of, now, timeout_at
 from .transport import URL, Transport
 
 LATE_AFTER = 0.3
 MIN_PROBE_PAUSE, MAX_PROBE_PAUSE = 0.1, 1.0
-CHECK_INTERVAL = 2.0  # with PROBE_TIMEOUT, less than the 5 s for which the next leader keeps a position in the queue
 UNREACHABLE_AFTER = 5.0  # of silence from a server that is not configured
 REPORT_INTERVAL = 5.0  # between two reports of trouble that continues
 MAX_CONCURRENT_CALLS = 32  # waits, watches and renewals do not count
@@ -41,7 +40,7 @@ class Attempt:
     """One copy of a request."""
 
     url: URL  # where it waits now
-    since: float  # from when a response is expected; in the future during a pause or a healthy wait
+    since: float  # from when a response is expected; in the future during a pause
 
 
 Exchange = Callable[[Attempt], Awaitable[Response]]
@@ -68,7 +67,6 @@ class Cluster:
         self._last_answer = 0.0  # when the cluster last responded to a call
         self._probe_number = itertools.count()
         self._next_probe_at = 0.0
-        self._checks: dict[str, tuple[float, asyncio.Task[str]]] = {}  # the latest health check, and when it began
 
     def servers(self) -> list[str]:
         """Return the servers in the order in which to try them. Each address keeps its position while it exists."""
@@ -118,7 +116,8 @@ class Cluster:
 
     async def _ask_for_leader(self, server: str) -> None:
         with suppress(Failure):
-            status = (await self._get(server, STATUS, PROBE_TIMEOUT)).body
+            request = Request(STATUS, None, lambda _: True)
+            status = (await self.link.exchange(URL(server, STATUS), request, PROBE_TIMEOUT)).body
             address = field(field(status, "leader", dict[str, str]()), "address", "")
             named = parse_server(f"{urlsplit(server).scheme}://{address}")
             if named and not self.is_configured(named) and named not in self.link.heard_at:
@@ -128,31 +127,6 @@ class Cluster:
                 self.probe_answered.set()
                 self.probe_answered.clear()
         self._probing.remove(server)
-
-    async def monitor(self, attempt: Attempt) -> Failure:
-        """Return when the server of a waiting attempt fails a health check. All its waiters share the checks."""
-        server, checked_at = attempt.url.server, now()
-        attempt.since = checked_at + LATE_AFTER
-        while True:
-            await asyncio.sleep(attempt.since - now())
-            latest = self._checks.get(server)
-            if not latest or (latest[1].done() and latest[0] <= checked_at):
-                self._checks[server] = now(), self.tasks.spawn(self._check(server))
-            checked_at, check = self._checks[server]
-            if why := await asyncio.shield(check):
-                return Failure(f"the health check has failed: {why}")
-            attempt.since = checked_at + CHECK_INTERVAL
-
-    async def _check(self, server: str) -> str:
-        try:
-            with suppress(Retry):  # the first check may also have to wait for the vote
-                await self._get(server, LIVEZ, PROBE_TIMEOUT if self.link.identity.cluster else ATTEMPT_TIMEOUT)
-        except Failure as failure:
-            return str(failure)
-        return ""
-
-    async def _get(self, server: str, path: str, limit: float) -> Response:
-        return await self.link.exchange(URL(server, path), Request(path, None, lambda _: True), limit)
 
 
 class Search:
@@ -172,18 +146,21 @@ class Search:
         self._failures: dict[str, str] = {}
         self._report_at = now() + REPORT_INTERVAL
 
-    async def run(self) -> Response:
+    async def run(self, first: str = "") -> Response:
         with suppress(TimeoutError):
             async with timeout_at(self._deadline):
                 while True:
                     self._tried.clear()
+                    if first and not self.round and (response := await self._race(first)):
+                        return response
                     while untried := [server for server in self._cluster.servers() if server not in self._tried]:
                         if response := await self._race(untried[0]):
                             return response
                     await asyncio.sleep(min(backoff(self.round), self._request.patience()))
                     self.round += 1
         if self._request.body is not None and self._request.unanswered:
-            raise OutcomeUnknown(f"{self._request.path} may or may not have taken effect: {self._trouble()}")
+            kind = OutcomeUnknown if self._request.unanswered > self._request.early else OutcomeUnknownAndUnavailable
+            raise kind(f"{self._request.path} may or may not have taken effect: {self._trouble()}")
         raise Unavailable(f"no server could serve {self._request.path}: {self._trouble()}")
 
     async def _race(self, first: str) -> Response | None:
@@ -216,11 +193,15 @@ class Search:
             if task is not asyncio.current_task():
                 discard(task)
 
-    def _start(self, server: str) -> None:
+    def _start(self, server: str) -> asyncio.Task[Response]:
         attempt = Attempt(URL(server, self._request.path), now())
         task = self._cluster.tasks.spawn(self._attempt(attempt))
         task.add_done_callback(self._ended.put_nowait)
         self._open[task] = attempt
+        return task
+
+    def _running(self) -> list[asyncio.Task[Response]]:
+        return [task for task in self._open if not task.done()]
 
     async def _attempt(self, attempt: Attempt) -> Response:
         response = await self._visit(attempt)
@@ -266,7 +247,7 @@ class Search:
         """Start further attempts while the newest attempt is late."""
         cluster = self._cluster
         late_after = min(LATE_AFTER, (self._deadline - now()) / 4, self._request.patience())
-        while running := [task for task in self._open if not task.done()]:
+        while running := self._running():
             attempt = self._open[running[-1]]
             server, since = attempt.url.server, attempt.since
             if now() < since + late_after:

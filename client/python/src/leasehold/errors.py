@@ -36,11 +36,22 @@ class LeaseLost(LeaseholdError):
 
 
 class Unavailable(LeaseholdError):
-    """No server could serve the request, and no attempt took effect."""
+    """No server could serve the request. No attempt took effect, unless the error is an OutcomeUnknown too."""
 
 
 class OutcomeUnknown(LeaseholdError):
-    """A request was sent, and may or may not have taken effect."""
+    """A request was sent, and may or may not have taken effect.
+
+    If it was sent before the client had reached its cluster, the error is an Unavailable too. To tell the two
+    apart, handle OutcomeUnknown first.
+    """
+
+
+class OutcomeUnknownAndUnavailable(OutcomeUnknown, Unavailable):
+    """Programs expect Unavailable if a new client finds no cluster, but its first request may have arrived."""
+
+
+OutcomeUnknownAndUnavailable.__name__ = "OutcomeUnknown"  # which programs report; pickle uses __qualname__
 
 
 class InvalidArgument(LeaseholdError, ValueError):

@@ -28,9 +28,10 @@ from .transport import URL, Incoming, Transport
 
 ATTEMPT_TIMEOUT = 3.0
 PROBE_TIMEOUT = 2.0
+# How long the first vote waits for missing votes that could beat the leading cluster, or could only cause a tie.
+VOTE_PATIENCE, VOTE_GRACE = 1.0, 0.25
 MAX_BODY = 8 << 20  # more than a page of leases with the largest values
 STATUS = "/v1/status"
-LIVEZ = "/livez"
 
 
 class Identity(NamedTuple):
@@ -64,11 +65,13 @@ class Request:
         self.on_trouble: Callable[[str], None] = lambda why: None
         self.first_sent_at: float | None = None
         self.unanswered = 0  # attempts that were sent, and may have taken effect
+        self.early = 0  # those of them that were sent before the client had found its cluster
         self._admitted = 0  # attempts that were sent, and may at least have reached a queue
 
-    def on_send(self) -> None:
+    def on_send(self, early: bool) -> None:
         if self.first_sent_at is None:
             self.first_sent_at = now()
+        self.early = min(self.early, self.unanswered) + early
         self.unanswered += 1
         self._admitted += 1
 
@@ -89,6 +92,8 @@ class Response:
     sent_at: float  # a time before the request was sent
     life: str
     location: str
+    server: str
+    term: str
 
     @property
     def code(self) -> str:
@@ -121,6 +126,7 @@ class Link:
         self._transport = transport
         self._tasks = tasks
         self._on_restore = on_restore
+        self._candidates: set[Identity] = set()  # those that responses have named before the pin
         self._voting: asyncio.Task[str] | None = None
 
     async def exchange(self, url: URL, request: Request, limit: float = ATTEMPT_TIMEOUT) -> Response:
@@ -139,7 +145,12 @@ class Link:
             raise Failure(f"the response with the status {status} is not from leasehold")
         if status != 200:
             request.unanswered -= 1
-        return Response(status, body, sent_at, Identity.of(incoming.headers).life, incoming.headers.get("location", ""))
+        location, term = incoming.headers.get("location", ""), incoming.headers.get("x-leasehold-term", "")
+        return Response(status, body, sent_at, Identity.of(incoming.headers).life, location, url.server, term)
+
+    def has_found_cluster(self) -> bool:
+        """Report whether a cluster is pinned, or has no rival. A cluster without a leader cannot confirm itself."""
+        return bool(self.identity.cluster) or (len(self._candidates) == 1 and not self._voting)
 
     def close_idle_if_silent(self, server: str, since: float) -> None:
         """A load balancer or NAT may have forgotten all connections, so the next attempt must dial."""
@@ -166,15 +177,17 @@ class Link:
             headers["X-Leasehold-Cluster"] = self.identity.cluster
         elif len(self._voters()) > 1:
             headers["X-Leasehold-Servers"] = ",".join(map(_host_and_port, self._config.servers))
-        if self._config.key and url.target != LIVEZ:
+        if self._config.key:
             headers["X-Leasehold-Key"] = self._config.key
         body = None
         if request.body is not None:
             headers["Content-Type"] = "application/json"
             body = json.dumps(request.body, ensure_ascii=False, separators=(",", ":")).encode()
-        async with self._transport.open(url, headers, body, request.on_send) as incoming:
+        early = not self.has_found_cluster()
+        async with self._transport.open(url, headers, body, lambda: request.on_send(early)) as incoming:
             self.heard_at[server] = now()
             await self._check_origin(server, request, incoming, lists_servers="X-Leasehold-Servers" in headers)
+            request.early -= early  # the cluster itself has responded
             if incoming.status >= 500 or incoming.status == 408:
                 raise _failure(request, incoming.status, await self.read(incoming))
             yield incoming
@@ -195,6 +208,7 @@ class Link:
                 request.unanswered -= 1
             raise Failure(f"the response with the status {status} names no leasehold cluster")
         if not self.identity.cluster:
+            self._candidates.add(seen)
             if not lists_servers or incoming.headers.get("x-leasehold-listed") == "true":
                 self.identity = seen
             elif status in (307, 503) or request.path == STATUS:  # these only say where to ask next
@@ -214,7 +228,7 @@ class Link:
         raise Failure("the node belongs to another life of the cluster")
 
     async def _identify(self, server: str, limit: float) -> Identity:
-        url = URL(server, LIVEZ)
+        url = URL(server, "/livez")
         async with time_limit(limit), self._transport.open(url, {}, None, lambda: None) as incoming:
             body = await read_json(incoming)
         identity = Identity.of(incoming.headers)
@@ -241,11 +255,11 @@ class Link:
     async def _vote(self) -> str:
         """Pin the identity of most servers, or return why not. Once a cluster is pinned, only its nodes count."""
         limit = min(PROBE_TIMEOUT, self._config.timeout / 2)
+        patience = limit if self.identity.cluster else min(VOTE_PATIENCE, limit / 2)
         unknown = [name for name in self._config.servers if not self.resolver.knows(name)]
         with suppress(TimeoutError):
-            async with asyncio.timeout(limit):  # each address of a name has a vote
+            async with asyncio.timeout(patience):  # each address of a name has a vote
                 await asyncio.gather(*(self.resolver.resolve(name) for name in unknown), return_exceptions=True)
-        voters = self._voters()
         votes: dict[str, Identity] = {}
         failures: list[str] = []
         ranking: list[tuple[Identity, int]] = []
@@ -256,11 +270,17 @@ class Link:
             except Failure as failure:
                 failures.append(f"{server}: {failure}")
 
-        pending = [self._tasks.spawn(ask(server)) for server in voters]
-        while pending and not (ranking and 2 * ranking[0][1] > len(voters)):
-            await first_of(pending)
+        pending = [self._tasks.spawn(ask(server)) for server in self._voters()]
+        end = math.inf
+        while pending and now() < end:
+            await first_of(pending, end)
             pending = [task for task in pending if not task.done()]
             ranking = Counter(v for v in votes.values() if self.identity.cluster in ("", v.cluster)).most_common(2)
+            lead = ranking[0][1] - sum(count for _, count in ranking[1:]) if ranking else 0
+            if lead > len(pending):
+                break
+            if lead and not self.identity.cluster:  # a move to another life ends all leases, so it is never hurried
+                end = min(end, now() + (min(VOTE_GRACE, patience) if lead == len(pending) else patience))
         if not ranking:
             return "; ".join(failures)
         if len(ranking) > 1 and ranking[0][1] == ranking[1][1]:
