@@ -159,7 +159,10 @@ type kubeObject struct {
 		Replicas        int
 		PublishNotReady bool `yaml:"publishNotReadyAddresses"`
 		Template        struct {
-			Spec struct{ Containers []kubeContainer }
+			Spec struct {
+				Containers  []kubeContainer
+				GracePeriod int `yaml:"terminationGracePeriodSeconds"`
+			}
 		}
 	}
 }
@@ -178,6 +181,9 @@ type kubeContainer struct {
 		HTTPGet      struct{ Path string } `yaml:"httpGet"`
 		InitialDelay int                   `yaml:"initialDelaySeconds"`
 	} `yaml:"readinessProbe"`
+	Lifecycle struct {
+		PreStop struct{ Sleep struct{ Seconds int } } `yaml:"preStop"`
+	}
 	VolumeMounts []struct {
 		MountPath string `yaml:"mountPath"`
 	} `yaml:"volumeMounts"`
@@ -214,12 +220,13 @@ func kubeObjects(t *testing.T) map[string]kubeObject {
 func TestDeploy_Kubernetes_DelaysTheNextRestartButNotTheClients(t *testing.T) {
 	t.Parallel()
 	objects := kubeObjects(t)
-	node := objects["StatefulSet/leasehold"].Spec.Template.Spec.Containers[0]
-	if delay := node.ReadinessProbe.InitialDelay; delay <= 30 {
-		t.Errorf("a drain may evict the next pod after %d s, want more than the 30 s of a DNS cache", delay)
+	pod := objects["StatefulSet/leasehold"].Spec.Template.Spec
+	node := pod.Containers[0]
+	if pause := node.Lifecycle.PreStop.Sleep.Seconds; pause <= 30 || pod.GracePeriod <= pause {
+		t.Errorf("an evicted pod serves for %d s of a grace period of %d s, want more than the 30 s of a DNS cache, and time to shut down", pause, pod.GracePeriod)
 	}
-	if !objects["Service/leasehold"].Spec.PublishNotReady {
-		t.Error("the clients of a new cluster must wait until its pods count as ready")
+	if node.ReadinessProbe.InitialDelay > 0 || objects["Service/leasehold"].Spec.PublishNotReady {
+		t.Error("the Service must lead to a pod as soon as it is ready, and only then")
 	}
 }
 
