@@ -2,7 +2,7 @@
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 SEEDS ?= 2000
-README_RELEASES := e4756f96 ff365442
+LAST_RELEASE := e4756f96 ff365442
 SOLUTIONS := examples/exercises/solutions
 
 # Some tools drop the permission to execute when they unpack a ZIP file.
@@ -169,7 +169,7 @@ check-clients: build
 
 # The programs in the READMEs of the recent releases must work with the current packages.
 check-readmes: build
-	for release in $(README_RELEASES); do \
+	for release in $(LAST_RELEASE); do \
 	scripts/client-python.sh readme $$release && scripts/client-typescript.sh readme $$release || exit; done
 
 check-conformance:

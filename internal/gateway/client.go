@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"net/http/httptrace"
@@ -22,13 +23,15 @@ var errDisconnected = errors.New("the client has closed its direction of the con
 //   - If the client disconnects before a write has a connection to a node, the write is not sent.
 //   - If the client disconnects later, the node's connection is closed within disconnect.CheckPeriod.
 //   - A release or a revoke is still useful without its client, so only the periodic check ends it.
-func whileConnected(r *http.Request, path string) (_ context.Context, stop func(), _ error) {
+//   - A batch that mixes releases with other calls cannot get both treatments. It ends only with the
+//     request's context, or at the periodic check.
+func whileConnected(r *http.Request, path string, body []byte) (_ context.Context, stop func(), _ error) {
 	detected := r.Context().Value(detectorKey{}).(func() bool)
 	disconnected := func() bool { return r.Context().Err() != nil || detected() }
 	ctx := r.Context()
-	switch {
-	case isRead(r):
-	case path == "/v1/release" || path == "/v1/revoke":
+	switch releases, others := countCalls(path, body); {
+	case isRead(r), releases > 0 && others > 0:
+	case releases > 0:
 		ctx = context.WithoutCancel(ctx)
 	case disconnected():
 		return nil, nil, errDisconnected
@@ -43,4 +46,24 @@ func whileConnected(r *http.Request, path string) (_ context.Context, stop func(
 	}
 	ctx, stop = disconnect.Watch(ctx, disconnected)
 	return ctx, stop, nil
+}
+
+// countCalls returns how many calls of a request end a grant, and how many do not.
+func countCalls(path string, body []byte) (releases, others int) {
+	switch path {
+	case "/v1/release", "/v1/revoke":
+		return 1, 0
+	case "/v1/batch":
+		var batch struct {
+			Calls []struct{ Release json.RawMessage }
+		}
+		_ = json.Unmarshal(body, &batch) // the node refuses an invalid batch
+		for _, call := range batch.Calls {
+			if call.Release != nil {
+				releases++
+			}
+		}
+		return releases, len(batch.Calls) - releases
+	}
+	return 0, 1
 }

@@ -75,3 +75,16 @@ func TestDisconnect_DoesNotDropAReleaseOrARevoke(t *testing.T) {
 		})
 	}
 }
+
+func TestDisconnect_DoesNotDropTheReleasesInABatch(t *testing.T) {
+	for _, others := range []string{"", `,{"acquire":{"name":"other","holder":"alice","ttl_ms":1000}}`} {
+		inWorld(t, options{}, func(w *world) {
+			token := w.expect(200, "", "POST /v1/acquire", alice).header.Get("X-Leasehold-Index")
+			time.Sleep(2 * silentAfter) // so that the gateway must find the leader again
+			w.delayNodes()
+			w.sendWithStrayByte("POST /v1/batch", `{"calls":[{"release":{"name":"job","holder":"alice","token":`+token+`}}`+others+`]}`).Close()
+			time.Sleep(2 * time.Second)
+			w.expect(200, `"state":"free"`, "GET /v1/leases/job", "")
+		})
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptrace"
@@ -135,7 +134,7 @@ func (g *gateway) sendUnlessReplaced(r *http.Request, n *node) (*http.Response, 
 	res, err := g.send(r.WithContext(ctx), n)
 	done()
 	if err == nil {
-		p.hasResponse = true
+		p.hasResponse, p.isStream = true, res.Header.Get("X-Accel-Buffering") == "no"
 		res.Body = watchedBody{res.Body, g.nodes, p}
 	}
 	return res, err
@@ -164,11 +163,11 @@ func (g *gateway) sendToMember(r *http.Request, id string) (*http.Response, erro
 	}
 	res, err := g.send(r, n)
 	if err != nil {
-		return nil, fmt.Errorf("node %s: %w", id, err)
+		return nil, err
 	}
 	if from := res.Header.Get(nodeHeader); from != id {
 		res.Body.Close()
-		return nil, fmt.Errorf("node %s: %w", id, errStranger)
+		return nil, errStranger
 	}
 	if location, err := res.Location(); err == nil {
 		res.Header.Set("Location", location.RequestURI())

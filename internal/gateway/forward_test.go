@@ -259,7 +259,7 @@ func TestNodes_PassesARequestToThatMember(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		w.expect(200, `"id":"n4","address"`, "GET /nodes/n4/v1/status", "")
 		w.Crash(follower)
-		w.expect(502, "node "+follower+": ", "GET /nodes/"+follower+"/v1/status", "")
+		w.expect(502, "", "GET /nodes/"+follower+"/v1/status", "")
 	})
 }
 

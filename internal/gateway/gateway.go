@@ -40,7 +40,7 @@ const (
 )
 
 // gatewayHeader marks every response, so that clients know that they can reach the members only
-// through /nodes/ID. In a request for the list of endpoints, it holds the gateway's URL.
+// through /nodes/ID.
 const gatewayHeader = "X-Leasehold-Gateway"
 
 // labPaths are the beginnings of the paths that inject faults and control processes.
@@ -172,7 +172,7 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 	if isLab && !g.cfg.Lab {
 		return refusef(http.StatusForbidden, "forbidden", "the gateway does not listen on a loopback address, so it refuses the lab routes; to allow them, start it with --allow-lab")
 	}
-	ctx, stop, err := whileConnected(r, target.Path)
+	ctx, stop, err := whileConnected(r, target.Path, body)
 	if err != nil {
 		return err
 	}
@@ -191,9 +191,6 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 func rewrite(r *http.Request, target *url.URL, body []byte) {
 	r.URL = target // with the original query; ReverseProxy would drop a malformed parameter silently
 	setBody(r, body)
-	if target.Path == "/" { // the list of endpoints has an example, whose address the client must be able to reach
-		r.Header.Set(gatewayHeader, "http://"+r.Host)
-	}
 	// checkBrowser has checked these headers, and a node would refuse the gateway's origin.
 	r.Header.Del("Origin")
 	r.Header.Del("Sec-Fetch-Site")

@@ -48,12 +48,6 @@ func TestGateway_AtAForeignHostName_ServesOnlyScriptsToAPage(t *testing.T) {
 	})
 }
 
-func TestGateway_ListOfEndpointsHasTheGatewayInItsExample(t *testing.T) {
-	inWorld(t, options{}, func(w *world) {
-		w.expect(200, "curl -L 'http://localhost:9000/v1/acquire'", "GET /", "", "Host", "localhost:9000")
-	})
-}
-
 func TestGateway_RefusesLabRoutesUnlessAllowed(t *testing.T) {
 	inWorld(t, options{gateway: func(c *Config) { c.Lab = false }}, func(w *world) {
 		for _, call := range []string{

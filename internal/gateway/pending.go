@@ -14,7 +14,7 @@ const checkInterval = probeInterval / 2
 // and then during each read of its body. A request is not pending while the gateway writes to its client,
 // so a slow reader is never cut off. A client sees an abandoned body as a broken connection.
 //
-// One goroutine checks all pending requests, so that thousands of waiters cost no timers. It runs
+// One goroutine checks all pending requests, and runs
 // while any request is pending. A request is abandoned only under the directory's mutex, and therefore
 // never after its done function has returned.
 type pending struct {
@@ -24,7 +24,9 @@ type pending struct {
 	anyNode bool
 	// hasResponse is true once the headers have arrived. It changes only between two calls of watch.
 	hasResponse bool
-	abandon     context.CancelFunc
+	// isStream is true for a response without an end. It is set together with hasResponse.
+	isStream bool
+	abandon  context.CancelFunc
 
 	// The directory's mutex guards these fields.
 	since   time.Time // when the request was sent, or the current read began
@@ -84,10 +86,10 @@ func (d *directory) isStuckLocked(p *pending, best *node) bool {
 	if !p.hasResponse {
 		return waited >= checkInterval && d.isReplacedLocked(p.node, best, p.anyNode)
 	}
-	// Any node that follows a leader can continue a stream. A body that is still arriving continues too,
-	// because a download may fill the link and delay the probes.
-	isCutOff := waited >= silentAfter && time.Since(p.node.knewLeaderAt) >= silentAfter
-	return isCutOff && best != nil && best.leads()
+	// Any node that follows a leader can continue a stream, whose heartbeats prove nothing. A download
+	// continues while it arrives, because it may fill the link and delay the probes.
+	isCutOff := time.Since(p.node.knewLeaderAt) >= probeTimeout && (p.isStream || waited >= probeTimeout)
+	return isCutOff && best != nil && best != p.node && best.leads()
 }
 
 // watchedBody is the body of a response. Its request is pending during each read.

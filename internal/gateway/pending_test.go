@@ -95,6 +95,10 @@ func partition(w *world, id string) {
 func TestPending_StreamEndsOnlyAtANodeThatCannotContinueIt(t *testing.T) {
 	freeze := func(w *world, id string) { w.Net.Isolate(clustertest.AddressOf(id)) }
 	transfer := func(w *world, _ string) { w.expect(200, "", "POST /v1/transfer", "{}") }
+	distance := func(w *world, id string) {
+		transfer(w, id)
+		w.Net.Delay(clustertest.AddressOf(id), gatewayAddress, 1200*time.Millisecond)
+	}
 	hide := func(w *world, id string) { w.Net.Cut(clustertest.AddressOf(id), gatewayAddress) }
 	for _, tt := range []struct {
 		name, call string
@@ -105,6 +109,8 @@ func TestPending_StreamEndsOnlyAtANodeThatCannotContinueIt(t *testing.T) {
 		{"watch at a frozen leader", kubeWatch, freeze, true},
 		{"watch at a leader that has lost its peers", kubeWatch, partition, true},
 		{"watch at a leader that has become a follower", kubeWatch, transfer, false},
+		{"events at a leader that has lost its peers", "GET /v1/events", partition, true},
+		{"watch at a distant follower", kubeWatch, distance, false},
 		{"watch at a silent leader that still leads", kubeWatch, hide, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
