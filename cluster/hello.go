@@ -1,6 +1,11 @@
 package cluster
 
 import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"leasehold/cluster/internal/replica"
 	"leasehold/lease"
 	"leasehold/transport"
 )
@@ -19,10 +24,15 @@ func (n *Node) hello() transport.Hello {
 	if n.replica.Started() && !isStopping {
 		n.health.Report(&h)
 		h.WorkMillis = n.work.recent().Milliseconds()
-		h.Alone = len(n.replica.Servers()) == 1
+		h.Alone = !slices.ContainsFunc(n.replica.Servers(), func(s raft.Server) bool {
+			id := replica.NodeID(s.ID)
+			return id != n.cfg.ID && (s.Suffrage == raft.Voter || n.peers.responds(id))
+		})
 		if n.knownLeader().ID == "" {
 			reachable, voters := n.peers.reachable()
-			h.NoQuorum = len(reachable) <= voters/2
+			// A node that is still starting responds to probes, but may yet give way to another life.
+			isStarting := func(id string) bool { return id != n.cfg.ID && !n.peers.contact(id).Hello.Running }
+			h.NoQuorum = len(slices.DeleteFunc(reachable, isStarting)) <= voters/2
 		}
 		// Read the term last. The node that sent the probe relies on the term being at least as
 		// recent as the other fields.

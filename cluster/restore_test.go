@@ -267,6 +267,7 @@ func TestRestore_OldNodesStayApart(t *testing.T) {
 		}
 		n1, n2 := c.Start("n1"), c.Start("n2")
 		c.Until("n2 has joined", func() bool { return suffrages(n1) == "n1 voter, n2 nonvoter" })
+		time.Sleep(time.Second) // A non-voter counts as a member once it has responded to a probe.
 		c.Heal()
 		for _, id := range old {
 			if err := awaitFailure(t, c.Node(id)); !asError(err, new(*cluster.ConflictError)) {

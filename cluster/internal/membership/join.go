@@ -215,5 +215,11 @@ func (m *Manager) knownAddresses() []string {
 	for _, s := range m.storedConfig().servers {
 		all = append(all, string(s.Address))
 	}
-	return append(all, m.givenAddresses()...)
+	all = append(all, m.configuredAddresses()...)
+	for _, p := range peersOf(m.node.Identity().FoundersAt) {
+		if p.ID != p.Address { // A stranger at an address of the earlier life must not get the credential.
+			all = append(all, p.Address)
+		}
+	}
+	return all
 }

@@ -27,6 +27,8 @@ import (
 //	runs as the only member        with a quorum                       with a quorum and several members
 //	any other node                 with a quorum and several members   never (but see watch.go)
 //
+// A non-voter that does not respond does not count as a member here.
+//
 // Two lives may decide at the same moment, and must not both stop. So only a life with a quorum stops a
 // running node, and no two such lives stop each other. A node that has decided to stop no longer reports
 // that it runs, and opens no connections that could complete a quorum (IsGivingWay).
@@ -98,6 +100,7 @@ func (m *Manager) meet(h transport.Hello) {
 		m.node.Log.Warn("found another life of this cluster; stop the obsolete life, and empty its data directories", "node", h.ID, "address", h.Address)
 	}
 	isLater, hasQuorum := m.isLater(h), h.Running && !h.NoQuorum
+	isMajority := hasQuorum && !h.Alone && h.Level > 0 // Versions without a level do not report a missing quorum.
 	mustStop := isLater && hasQuorum && !h.Alone
 	switch stage := m.stage.Load(); {
 	case stage == justRestored:
@@ -105,9 +108,9 @@ func (m *Manager) meet(h transport.Hello) {
 	case stage == startsAlone:
 		mustStop = isLater && h.Running || hasQuorum
 	case stage == startsWithoutQuorum:
-		mustStop = isLater && h.Running || hasQuorum && !h.Alone
-	case m.cfg.Hello().Alone: // Versions without a level do not report that they lack a quorum.
-		mustStop = hasQuorum && (isLater || !h.Alone && h.Level > 0)
+		mustStop = isLater && h.Running || isMajority
+	case m.cfg.Hello().Alone:
+		mustStop = isLater && hasQuorum || isMajority
 	}
 	if mustStop {
 		m.giveWay(h)
@@ -144,7 +147,7 @@ func (m *Manager) checkNoConflict(ctx context.Context) error {
 	isJustRestored := m.isSoleFounder() && last == 0 && n.SnapshotIndex() <= me.AddressSince
 	isAlone := len(m.storedConfig().servers) == 1
 	defer m.stage.Store(0)
-	if isJustRestored {
+	if isJustRestored && !isTrial(me.Founders, me.ClusterID) {
 		m.stage.Store(justRestored)
 		if err := n.UpdateIdentity(m.listOldAddresses); err != nil {
 			return err
@@ -204,7 +207,7 @@ func formedWithout(me disk.Identity, h transport.Hello) bool {
 // forming, it forwards the claim to m.claims, or drops it, because the other node repeats its probe.
 func (m *Manager) noteClaim(from transport.Hello) {
 	me, address, to := m.node.Identity(), m.node.Address, from.To
-	if to.ID == "" && from.Formed && from.Listed[me.ID] == address { // Earlier versions do not name the member that they dial.
+	if to.ID == "" && from.Level == 0 && from.Formed && from.Listed[me.ID] == address { // Earlier versions do not name the member that they dial.
 		to.ID = me.ID
 	}
 	isClaim := to.Address == "" || isAddressOf(to.Address, address)

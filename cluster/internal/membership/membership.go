@@ -39,6 +39,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -112,6 +113,11 @@ func (m *Manager) Introduce(id disk.Identity) transport.Hello {
 	}
 	if h.Listed == nil {
 		h.Listed, h.Undecided = addressesByID(m.cfg.Founders), !m.mayForm.Load()
+	} else if m.isGivingWay.Load() { // The other life may know no other member, and must stop them too.
+		h.Listed = maps.Clone(h.Listed)
+		for _, s := range m.storedConfig().servers {
+			h.Listed[string(s.Address)] = string(s.Address)
+		}
 	}
 	if next := m.nextIncarnation.Load(); next != nil && *next != id.Incarnation {
 		// A node that is moving presents itself as a node that is not a member yet.

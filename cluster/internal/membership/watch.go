@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"leasehold/cluster/disk"
 	"leasehold/cluster/internal/replica"
 	"leasehold/transport"
@@ -30,8 +32,13 @@ func (m *Manager) listOldAddresses(id *disk.Identity) {
 // watchedAddresses returns the addresses at which another life may run, except those of members.
 func (m *Manager) watchedAddresses() (all []string) {
 	me := m.node.Identity()
-	if len(me.Founders) == 1 && !isTrial(me.Founders, me.ClusterID) { // Every restored life has one initial member.
-		all = m.givenAddresses()
+	if m.isSoleFounder() && !isTrial(me.Founders, me.ClusterID) { // Earlier versions did not save the addresses.
+		all = m.configuredAddresses()
+	}
+	for _, p := range peersOf(me.FoundersAt) {
+		if p.ID == p.Address {
+			all = append(all, p.Address)
+		}
 	}
 	if h := m.lastMet.Load(); h != nil {
 		all = append(all, h.Address)
@@ -39,14 +46,10 @@ func (m *Manager) watchedAddresses() (all []string) {
 			all = append(all, p.Address)
 		}
 	}
-	skipped := make(map[string]bool)
-	for _, s := range m.node.Servers() {
-		skipped[string(s.Address)] = true
-	}
-	for id := range me.Founders { // A stranger with that ID would mistake the probe for a claim (noteClaim).
-		skipped[me.FoundersAt[id]] = true
-	}
-	return slices.DeleteFunc(all, func(address string) bool { return skipped[address] })
+	servers := m.node.Servers()
+	return slices.DeleteFunc(all, func(address string) bool {
+		return slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.Address) == address })
+	})
 }
 
 // Watch keeps probing for other lives, because an earlier life may return and not know where this life
