@@ -93,7 +93,7 @@ func TestClient_Acquire_Interrupted_KeepsTheReason(t *testing.T) {
 	queues := func(readTime time.Duration) endpoint {
 		return func(r *http.Request) (*http.Response, error) {
 			switch {
-			case isLookup(r):
+			case isWaitCheck(r):
 				return reply(stillQueued)
 			case strings.HasPrefix(r.URL.Path, "/v1/leases/") && sleep(r.Context(), readTime):
 				return reply(wire.Lease{Name: "x", State: wire.StateHeld, Holder: "other", Token: 3})
@@ -261,7 +261,7 @@ func TestAPI_Withdraw_ReleasesOnlyTheGrantOfItsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
 		api := network{"a:1": losesFirstGrant(g)}.client(t, Config{Servers: []string{"a:1"}})
-		request := wire.AcquireRequest{Name: "x", Holder: "h", TTLMillis: 60_000, RequestID: "mine"}
+		request := wire.AcquireRequest{Name: "x", Holder: "h", TTLMillis: 60_000, WaitMillis: 60_000, RequestID: "mine"}
 		if _, err := api.Acquire(within(t, time.Second), request); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("Acquire returned %v, want the end of its context", err)
 		}

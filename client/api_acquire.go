@@ -79,7 +79,10 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 		r.batchKey = "acquire"
 	}
 	if validWait(a) > 0 {
-		r.waitState = state
+		callCtx, endCall := context.WithCancel(context.WithoutCancel(ctx))
+		defer state.exchanges.Wait()
+		defer endCall()
+		r.waitState, state.call = state, callCtx
 		r.waitBody = func(left time.Duration) []byte { // attempts may call this concurrently
 			again := a
 			again.WaitMillis = waitMillis(min(left, api.maxRequestWait))
@@ -107,6 +110,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	api.sawGrant(g.Name, g.ClusterID, g.Token)
 	api.sawRefusal(a.Name, err)
 	if refused, ok := errors.AsType[*Error](err); ok {
+		refused.otherAttemptOpen = refused.otherAttemptOpen || state.overlapped.Load()
 		translateUnknownSlots(a, refused)
 	}
 	return g, err

@@ -97,7 +97,7 @@ type clusterPin struct {
 	mu        sync.Mutex // guards the fields below
 	origin    origin     // the pinned cluster and life; zero while unknown
 	settled   bool
-	voted     bool              // a vote has ended; it has not settled the pin if no server responded
+	voted     bool              // a vote has ended, or has outlasted a call; it may not have settled the pin
 	origins   map[string]origin // the origin that each server reported last
 	sizes     map[origin]int    // number of nodes, as far as a poll has shown it
 	hasLeader map[string]bool   // by cluster ID, as far as a poll has shown it
@@ -195,13 +195,20 @@ func (api *API) awaitVote(ctx context.Context) bool {
 		p.voted = true
 		p.settled = p.settled || responded && p.origin.cluster != ""
 	})
-	var impatient <-chan time.Time
-	if p.voted { // No server has responded to the last vote, perhaps because a proxy drops status requests.
-		impatient = time.After(voteTimeout)
+	// A vote must not use up the time of the call, for example if a proxy drops status requests.
+	patience := DefaultTryTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = min(patience, time.Until(deadline)/2)
+	}
+	if p.voted || patience < voteTimeout {
+		patience = voteTimeout
 	}
 	p.mu.Unlock()
 	select {
-	case <-impatient:
+	case <-time.After(patience):
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.voted = true
 		return true
 	case <-vote.done:
 		return p.listToConfirm() == "" // false if Close has cancelled the vote

@@ -100,7 +100,7 @@
 //	api_acquire.go  API.acquire                         build the request
 //	retry.go        call, API.retry                     contact the servers in turn
 //	hedge.go        API.hedgedAttempt                   ask who leads if a server is silent
-//	send.go         API.attempt … API.roundTrip         follow a redirect, check the cluster, send
+//	send.go         hedge.attempt … API.roundTrip       follow a redirect, check the cluster, send
 //
 // The comments use these terms:
 //

@@ -72,7 +72,7 @@ func TestClient_Elect_ReportsUnreachableServers(t *testing.T) {
 	for _, held := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			waits := func(r *http.Request) (*http.Response, error) {
-				if isLookup(r) {
+				if isWaitCheck(r) {
 					return reply(stillQueued)
 				}
 				return hang(r)

@@ -68,7 +68,7 @@ func counted(t *testing.T, config Config, nodes ...endpoint) (*Client, *costs) {
 			if r.URL.Path == "/v1/cluster" {
 				return reply(wire.Cluster{Members: []wire.Member{}})
 			}
-			if isLookup(r) {
+			if isWaitCheck(r) {
 				spent.add("/v1/requests", r.URL.Host)
 			} else {
 				spent.add(r.URL.Path, r.URL.Host)
@@ -256,7 +256,7 @@ func queueing(node endpoint) endpoint {
 			return hang(r)
 		}
 		resp, err := node(r)
-		if err == nil && isLookup(r) {
+		if err == nil && isWaitCheck(r) {
 			queued, _ := reply(stillQueued)
 			resp.Body = queued.Body
 		}
@@ -444,42 +444,6 @@ func TestClient_ShortOfProcessorTime_StillLeavesAFrozenLeader(t *testing.T) {
 			}
 		})
 	}
-}
-
-// inTerm adds a term to the responses of a node.
-func inTerm(term uint64, node endpoint) endpoint {
-	return func(r *http.Request) (*http.Response, error) {
-		resp, err := node(r)
-		if err == nil {
-			resp.Header.Set("X-Leasehold-Term", fmt.Sprint(term))
-		}
-		return resp, err
-	}
-}
-
-// The new leader is so busy that the holder repeats its renewal, and sends final renewals to all servers.
-func TestClient_NewLeaderIsSlow_HolderDoesNotDialTheFrozenLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var frozen atomic.Bool
-		leads := confirming(leaderOf("c1", 1))
-		busy := func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path == "/v1/status" {
-				return leads(r)
-			}
-			return slowBy(2900*time.Millisecond, leads)(r)
-		}
-		c, spent := counted(t, Config{},
-			replaced(&frozen, inTerm(1, leads), hang),
-			replaced(&frozen, following(0), inTerm(2, busy)),
-			replaced(&frozen, following(0), inTerm(2, following(1))))
-		l := mustAcquire(t, c, "x", AcquireOptions{})
-		frozen.Store(true)
-		spent.take()
-		time.Sleep(DefaultTTL)
-		if got := spent.take(); l.Err() != nil || got["dial 1"] != 0 || got["/v1/renew 2"] < 2 {
-			t.Errorf("the lease has the error %v, and the client caused %v; want repeated renewals, but no dial of the first node", l.Err(), got)
-		}
-	})
 }
 
 func TestClient_LeaderThatWasSlowBefore_GetsNoProbes(t *testing.T) {

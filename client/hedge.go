@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"runtime"
 	"slices"
@@ -45,6 +44,8 @@ type hedge struct {
 	outcomes chan outcome
 	running  int // number of attempts without an outcome; only run uses it
 
+	detours sync.Map // see isFirstDetour
+
 	mu      sync.Mutex // guards waitsAt
 	waitsAt []string   // the servers at which attempts wait now
 }
@@ -55,7 +56,14 @@ func (api *API) hedgedAttempt(ctx context.Context, server string, r request, fai
 	h := &hedge{api: api, request: r, outcomes: make(chan outcome), waitsAt: []string{server}}
 	firstCtx, cancelFirst := api.attemptContext(ctx, r)
 	defer cancelFirst()
-	delay := api.untilLate(firstCtx, r)
+	delay := hedgeDelay(firstCtx)
+	if deadline, _ := firstCtx.Deadline(); r.waitState == nil {
+		// A leader that has just been slow gets more time, because probes and copies would add to its load.
+		delay = max(delay, min(2*api.servers.recentResponseTime(), time.Until(deadline)/2))
+	}
+	if r.pace != nil {
+		delay = min(delay, r.pace.lateAfter)
+	}
 	begun, result := time.Now(), make(chan outcome)
 	late := time.AfterFunc(delay, func() { result <- h.run(ctx, begun, cancelFirst, failures) })
 	o := h.attempt(firstCtx, server)
@@ -65,25 +73,6 @@ func (api *API) hedgedAttempt(ctx context.Context, server string, r request, fai
 	}
 	h.outcomes <- o
 	return <-result
-}
-
-// attempt makes one attempt at a server, which the caller has added to h.waitsAt.
-func (h *hedge) attempt(ctx context.Context, server string) outcome {
-	o := h.api.attempt(ctx, server, h.request, h.move)
-	h.move(o.server, "")
-	return o
-}
-
-// untilLate returns after how long the first attempt of a request is late. A leader that was slow a moment
-// ago gets more time, because probes and copies would only add to its load.
-func (api *API) untilLate(ctx context.Context, r request) time.Duration {
-	deadline, _ := ctx.Deadline()
-	usual := min(hedgeDelay(ctx), cmp.Or(r.lateAfter, hedgeAfter))
-	delay := max(usual, min(2*api.servers.lastResponseTime(), time.Until(deadline)/2))
-	if r.pace != nil {
-		return min(delay, r.pace.lateAfter)
-	}
-	return delay
 }
 
 // hedgeDelay returns after how long a request is late. The delay is shorter if ctx has little time left.
@@ -126,6 +115,11 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 			if h.request.notIdempotent || ctx.Err() != nil {
 				continue
 			}
+			if wait := h.request.untilLate(); wait > 0 {
+				begun = time.Now().Add(wait)
+				next.Reset(wait)
+				continue
+			}
 			if wait := h.untilOwnDelayEnds(ctx, begun); wait > 0 {
 				next.Reset(min(wait, h.probePause(time.Since(begun))))
 				continue
@@ -133,7 +127,7 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 			switch {
 			case askAll:
 				askAll = false
-				for _, server := range h.api.servers.alternatives() {
+				for _, server := range h.api.servers.order() {
 					h.start(ctx, server)
 				}
 			case !h.start(ctx, h.api.servers.currentLeader()): // another call may have found the leader
@@ -215,7 +209,7 @@ func (h *hedge) move(from, to string) bool {
 // leader for all calls, and sends a server that can serve this request to answers. The probe continues
 // after the call has ended, because cancelling a request closes its connection.
 func (h *hedge) probe(answers chan<- string) {
-	api, others := h.api, h.api.servers.alternatives()
+	api, others := h.api, h.api.servers.order()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	api.mu.Lock()
@@ -240,26 +234,25 @@ func (h *hedge) probe(answers chan<- string) {
 	}()
 }
 
-// askForLeader returns where to send the request according to one server, or "" if that server is of no use.
+// askForLeader returns the leader that a server names. If the client may not contact that leader, it returns
+// the server itself, which may be a load balancer. It does so too for a request that needs no leader. Otherwise
+// it returns "".
 func (h *hedge) askForLeader(ctx context.Context, server string) string {
 	api := h.api
 	v := api.fetchStatus(ctx, server, probeTimeout)
 	switch {
 	case v.err != nil, !api.pin.observe(server, v.origin) && api.pin.isSettled():
-		return ""
-	case v.leader == "" && h.request.leaderOnly:
-		return ""
-	case !api.isKnownServer(v.leader):
-		// The leader's own address may be unreachable. The server may be a load balancer, or else redirects.
+	case v.leader != "" && api.servers.checkRedirect(server, v.leader, *api.key.Load()) == nil:
+		api.servers.setLeader(v.leader)
+		return v.leader
+	case !h.request.leaderOnly, v.leader != "" && h.isFirstDetour(v):
 		return server
 	}
-	api.servers.foundLeader(v.leader, v.term)
-	return v.leader
+	return ""
 }
 
-// isKnownServer reports whether a server is given, or has ever responded.
-func (api *API) isKnownServer(server string) bool {
-	api.mu.Lock()
-	defer api.mu.Unlock()
-	return api.servers.isGiven(server) || api.links[server] != nil && api.links[server].responses > 0
+// isFirstDetour reports whether the call has not yet tried to reach a leader through the node that names it.
+func (h *hedge) isFirstDetour(v serverStatus) bool {
+	_, tried := h.detours.LoadOrStore([3]string{v.server, v.status.ID, v.leader}, true)
+	return !tried
 }

@@ -59,7 +59,7 @@ func TestAPI_FirstServerPaused_DelaysACallOnlyBriefly(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g, paused := newGrants(), new(atomic.Int64)
 				api := network{"a:1": func(r *http.Request) (*http.Response, error) {
-					if r.URL.Path != "/v1/status" && !isLookup(r) {
+					if r.URL.Path != "/v1/status" && !isWaitCheck(r) {
 						paused.Add(1)
 					}
 					return hang(r)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"sync"
@@ -10,56 +11,70 @@ import (
 	"leasehold/lease"
 )
 
-// A waiting acquire is sent again, with the same request ID, for two reasons. One copy waits for at most
-// Config.MaxRequestWait, the limit. And a check may raise a doubt that the copy still waits at the leader;
-// see waitcheck.go. A server keeps a request in the queue as long as any of its copies waits, so the client
-// keeps its position by opening the next copy before it closes the previous copy:
+// A connection waits for at most Config.MaxRequestWait, the limit. But a server keeps a request in
+// the queue until the latest deadline of all connections with that request ID. So a longer wait
+// keeps its position by sending the same request on a second connection before the first wait ends:
 //
-//	previous  ├─────────────── limit ───────────────┤ closed by the client
-//	current                               ├─overlap─┼────────── limit ─── …
+//	first   ├─────────────── limit ───────────────┤ closed by the client
+//	second                              ├─overlap─┼────────── limit ─── …
 //
-// A waiter has two states:
+// One call of exchangeOverlapping waits at one server, and is called an exchange. It has two
+// states:
 //
-//	          the wait of the copy is about to end, or is in doubt
+//	          the wait of the connection is about to end
 //	single ─────────────────────────────────────────────▶ overlapping
 //	       ◀─────────────────────────────────────────────
-//	          the current copy has lasted for the overlap, or either copy fails
+//	          the second connection has lasted for the overlap, or either connection fails
 //
 // These races are possible:
 //
-//   - The lease is granted. The server reports the grant to every copy, and replays it to a copy that
-//     arrives later. The first success ends the wait. Closing the other copy is safe, because the
-//     request has left the queue. Even a server of an older version keeps the grant, because it takes
-//     back only a grant that it could not deliver.
-//   - The current copy fails, for example at a limit on connections. The previous copy may still hold
-//     the position, so it stays open, and another copy follows after a backoff. If none succeeds in time,
-//     the previous copy ends with wait_timeout, and [Client.Acquire] joins the end of the queue under a
-//     new request ID.
-//   - The current copy is refused, and the previous copy is in doubt. The refusal ends the call, because
-//     the previous copy may never get a response.
-//   - The previous copy fails. The current copy takes over.
-//   - The leader steps down. Both copies fail, and the call retries at the next leader like any other.
-//   - The caller's context ends. Both copies are closed, and the waiter waits for their goroutines, so no
-//     request begins after the call has returned. A grant to either copy is withdrawn by its request ID;
-//     see [API.Withdraw].
-//   - The process is paused for the whole overlap. The position is lost, as if the current copy had failed.
+//   - The lease is granted. The server reports the grant on every connection, and replays it to a
+//     connection that arrives later. The first success ends the exchange. Closing the other
+//     connection is safe, because the request has left the queue. Even a server of an older version
+//     keeps the grant, because it takes back only a grant that it could not deliver.
+//   - The second connection fails, for example at a limit on connections. The first connection
+//     still holds the position, so the second is retried. If no retry succeeds in time, the first
+//     ends with wait_timeout, and [Client.Acquire] joins the end of the queue under a new request
+//     ID.
+//   - The first connection fails. The second connection takes over.
+//   - The leader changes. Both connections fail, and the exchange returns the later failure. The
+//     call retries at the next leader with the same request ID and the remaining wait, up to
+//     the limit, like any other retry.
+//   - The server fails its health check just as the next connection is due. The check covers the
+//     whole exchange, so that connection cannot begin a new check and prolong the wait.
+//   - A health check raises a doubt; see waitcheck.go. The exchange fails, so that the call sends the
+//     request again. But its connections stay open for the overlap, because they may hold the position.
+//     Their responses are ignored. The call closes them when it ends, and waits for their goroutines.
+//   - The caller's context ends. Both connections are closed, and the exchange waits for their
+//     goroutines, so no request begins after the call has returned. A grant on either connection is
+//     withdrawn by its request ID; see [API.Withdraw].
+//   - The process is paused for the whole overlap. The position is lost, as if the second
+//     connection had failed.
 
-// Both copies are open for the overlap, or for half of the limit if that is shorter. A leader
+// Both connections are open for the overlap, or for half of the limit if that is shorter. A leader
 // needs at most 2 s to queue a request or to refuse it, which determines the lowest limit.
 const (
 	overlap        = 5 * time.Second
 	minRequestWait = 4 * time.Second
 )
 
-// waitState is the state of a wait under one request ID, shared by all its copies.
+// waitState is the state of a wait under one request ID, shared by all its connections.
 type waitState struct {
 	// wait is the total time to wait.
 	wait time.Duration
-	// wasQueued is set if the call was interrupted while it waited at a responsive leader.
-	wasQueued bool
+	// overlapped is set once a second connection was opened. From then on, the request may have
+	// been granted on one connection even if it was refused on the other.
+	overlapped atomic.Bool
+	// wasQueued is set if the call was interrupted while it waited at a healthy server.
+	wasQueued atomic.Bool
 	// leftInQueue is set if a server has sent a waiting request away, as a former leader does. The new
 	// leader keeps the position of such a request for a while.
 	leftInQueue atomic.Bool
+	// lateAt is when the request will be late, unless its server passes another health check.
+	lateAt atomic.Pointer[time.Time]
+	// call ends with the call, and exchanges counts the goroutines that the call must then wait for.
+	call      context.Context
+	exchanges sync.WaitGroup
 }
 
 // waitMillis returns a wait in milliseconds, limited to the maximum for one HTTP request.
@@ -68,113 +83,105 @@ func waitMillis(wait time.Duration) int64 { return roundUp(min(wait, lease.MaxWa
 // exchangeWaiting wraps [API.exchange] for a request that joins the queue.
 func (api *API) exchangeWaiting(ctx context.Context, server, target string, r request) outcome {
 	begun := time.Now()
-	o := api.exchange(ctx, server, target, r)
-	// A server that cannot queue a request says so quickly.
-	sentAway := o.status == http.StatusTemporaryRedirect || o.status >= 500
-	if sentAway && time.Since(begun) > checkValidity {
+	open, closeConns := context.WithCancelCause(r.waitState.call)
+	checking, stopChecks := context.WithCancel(ctx)
+	result := make(chan outcome, 1)
+	r.waitState.exchanges.Go(func() {
+		defer stopChecks()
+		send := func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) }
+		result <- exchangeOverlapping(open, r, api.maxRequestWait, send)
+	})
+	err := api.monitor(checking, server, r)
+	if err == errInDoubt {
+		time.AfterFunc(overlap, func() { closeConns(err) })
+		return lostResponse(server, r, err)
+	}
+	closeConns(cmp.Or(err, context.Cause(ctx)))
+	o := <-result
+	// A server that cannot queue a request responds with an error, and a silent server fails its
+	// health check. A request that stayed open for this long was therefore in the queue.
+	switch {
+	case time.Since(begun) <= healthInterval+healthTimeout:
+	case ctx.Err() != nil && o.verdict == unknownEffect:
+		r.waitState.wasQueued.Store(true)
+	case o.status == http.StatusTemporaryRedirect, o.status >= 500:
 		r.waitState.leftInQueue.Store(true)
 	}
 	return o
 }
 
-// waitCopy is one copy of a waiting request. The zero value stands for no copy.
-type waitCopy struct {
+// waitConn is one connection of a long wait.
+type waitConn struct {
 	outcome chan outcome // has a buffer of one
 	close   context.CancelFunc
-	server  *atomic.Value // where the copy waits, which a redirect changes
-	sentAt  time.Time
-	inDoubt bool
+	// extendAt is when to open the next connection. It is zero if this connection covers the whole
+	// wait.
+	extendAt time.Time
 }
 
-// waiter coordinates the copies of one waiting request. Only the caller's goroutine uses it.
-type waiter struct {
-	api               *API
-	request           request
-	current, previous waitCopy
-	sendNext          <-chan time.Time // fires when the next copy is due
-	overlapEnds       <-chan time.Time
-	leader            leaderView
-	failures          *failureLog
-	tasks             sync.WaitGroup // the goroutines of the copies and of the checks
-}
-
-// waitingAttempt is like [API.hedgedAttempt], but for a request that joins the queue.
-func (api *API) waitingAttempt(ctx context.Context, server string, r request, failures *failureLog, outage *outageTimer) outcome {
-	w := &waiter{api: api, request: r, failures: failures}
-	defer w.tasks.Wait()
+// exchangeOverlapping keeps a request in the queue by overlapping calls of send.
+func exchangeOverlapping(ctx context.Context, r request, limit time.Duration, send func(context.Context) outcome) outcome {
+	bothOpen := min(overlap, limit/2)
+	var conns sync.WaitGroup
+	defer conns.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	check := api.nextCheck()
-	w.send(ctx, server)
-	w.tasks.Go(func() { api.keepChecking(ctx, r) })
-	for retries := 0; ; {
+	open := func() waitConn {
+		ctx, cancel := context.WithCancel(ctx)
+		c := waitConn{outcome: make(chan outcome, 1), close: cancel}
+		if r.waitLeft() > limit {
+			c.extendAt = time.Now().Add(limit - bothOpen)
+		}
+		conns.Go(func() {
+			defer cancel()
+			c.outcome <- send(ctx)
+		})
+		return c
+	}
+	first := open()
+	var earlier *outcome // the latest failure of a connection that reached the server
+	for failures := 0; ; {
+		if o, ended := first.awaitExtension(ctx); ended {
+			if o.verdict == noEffect && earlier != nil {
+				return *earlier // more informative, and the request may still be queued
+			}
+			return o
+		}
+		r.waitState.overlapped.Store(true)
+		second := open()
 		select {
-		case o := <-w.current.outcome:
-			failures.add(o)
-			isFinal := o.verdict == definitive && (o.err == nil || w.previous.inDoubt)
-			if isFinal || w.previous.outcome == nil {
-				r.waitState.wasQueued = ctx.Err() != nil && !w.current.inDoubt && time.Since(w.leader.seenAt) < checkValidity
+		case o := <-first.outcome:
+			if o.status == http.StatusOK {
 				return o
 			}
-			w.current, w.previous = w.previous, waitCopy{}
-			w.sendNext = time.After(pauseAfter(o, retries))
-			retries++
-		case o := <-w.previous.outcome:
-			if o.verdict == definitive && o.err == nil {
+			first, failures = second, 0
+			if o.verdict != noEffect {
+				earlier = &o
+			}
+		case o := <-second.outcome:
+			if o.status == http.StatusOK {
 				return o
 			}
-			failures.add(o)
-			w.previous = waitCopy{}
-		case <-w.sendNext:
-			w.send(ctx, server)
-		case <-w.overlapEnds:
-			w.closePrevious()
-			retries = 0
-		case <-check.done:
-			if check.foundLeader() {
-				server = check.server
-				outage.reset()
-			} else {
-				outage.reportIfDue(func() error { return outcomeUnknown(server, check.err) })
-			}
-			if w.doubts(check) {
-				w.current.inDoubt = true
-				w.send(ctx, server)
-			}
-			check = check.next
+			first.extendAt = time.Now().Add(backoff(failures))
+			failures++
+		case <-time.After(bothOpen):
+			first.close()
+			first, failures = second, 0
 		}
 	}
 }
 
-// send opens the next copy.
-func (w *waiter) send(ctx context.Context, server string) {
-	w.closePrevious()
-	if w.current.outcome != nil { // That copy may be granted, whatever happens to the next.
-		w.failures.unknown = outcomeUnknown(w.current.server.Load().(string), context.DeadlineExceeded)
+// awaitExtension waits until the next connection must be opened, or until c has ended.
+func (c waitConn) awaitExtension(ctx context.Context) (_ outcome, ended bool) {
+	if !c.extendAt.IsZero() {
+		select {
+		case o := <-c.outcome:
+			return o, true
+		case <-time.After(time.Until(c.extendAt)):
+			if ctx.Err() == nil {
+				return outcome{}, false
+			}
+		}
 	}
-	ctx, cancel := w.api.attemptContext(ctx, w.request)
-	c := waitCopy{outcome: make(chan outcome, 1), close: cancel, server: new(atomic.Value), sentAt: time.Now()}
-	c.server.Store(server)
-	follow := func(_, leader string) bool {
-		c.server.Store(leader)
-		return true
-	}
-	w.tasks.Go(func() {
-		defer cancel()
-		c.outcome <- w.api.attempt(ctx, server, w.request, follow)
-	})
-	limit := w.api.maxRequestWait
-	bothOpen := min(overlap, limit/2)
-	w.previous, w.current = w.current, c
-	w.overlapEnds, w.sendNext = time.After(bothOpen), nil
-	if w.request.waitLeft() > limit {
-		w.sendNext = time.After(limit - bothOpen)
-	}
-}
-
-func (w *waiter) closePrevious() {
-	if w.previous.outcome != nil {
-		w.previous.close()
-		w.previous = waitCopy{}
-	}
+	return <-c.outcome, true
 }

@@ -16,7 +16,9 @@ import (
 	"leasehold/lease"
 )
 
-func isLookup(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/v1/requests/") }
+func isWaitCheck(r *http.Request) bool {
+	return strings.HasPrefix(r.URL.Path, "/v1/requests/") && r.URL.Query().Get("consistency") == "stale"
+}
 
 // waitServer records the connections of a waiting request, and lets a test decide their responses.
 type waitServer struct {
@@ -27,17 +29,17 @@ type waitServer struct {
 	mu         sync.Mutex // guards what follows
 	requests   []wire.AcquireRequest
 	open, most int
-	lookups    int // while no connection was open
+	lookups    int
 }
 
 func (s *waitServer) serve(r *http.Request) (*http.Response, error) {
 	if r.URL.Path != "/v1/acquire" {
+		if isWaitCheck(r) {
+			return reply(stillQueued)
+		}
 		if r.URL.Query().Has("name") {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if s.open > 0 {
-				return reply(stillQueued)
-			}
 			s.lookups++
 			return reply([]wire.Request{})
 		}
@@ -209,7 +211,7 @@ func TestClient_Acquire_LongWait_RejoinsIfItCannotExtend(t *testing.T) {
 	})
 }
 
-// With the lowest limit, a new connection is due at the very moment when a check of the wait is late. It
+// With the lowest limit, a new connection is due at the very moment when a health check fails. It
 // must not prolong the wait at the paused server, because the next leader keeps the position for
 // only 5 s. The order of the two events is random, so the test repeats them.
 func TestClient_Acquire_LongWait_LeavesAPausedServerInTime(t *testing.T) {
@@ -229,18 +231,32 @@ func TestClient_Acquire_LongWait_LeavesAPausedServerInTime(t *testing.T) {
 					if r.URL.Path == "/v1/status" || !paused() {
 						return reply(wire.Problem{Status: 503, Code: "no_leader"})
 					}
-					if isLookup(r) {
-						return reply([]wire.Request{})
-					}
 					return reply(longGrant)
 				},
 			}, "a:1", "b:1")
 			defer c.Close()
 			c.api.maxRequestWait = minRequestWait
 			mustAcquire(t, c, "x", AcquireOptions{Wait: time.Minute})
-			if took := time.Since(begun) - pausedAfter; took < 0 || took > checkValidity {
-				t.Fatalf("the client reached the next server %v after the pause, want at most %v", took, checkValidity)
+			if took := time.Since(begun) - pausedAfter; took < 0 || took > healthInterval+healthTimeout {
+				t.Fatalf("the client reached the next server %v after the pause, want at most %v", took, healthInterval+healthTimeout)
 			}
 		})
 	}
+}
+
+// A proxy refuses lookups itself, so only a request that it passes on shows that its node has frozen.
+func TestClient_Waiter_ProxyBlocksLookups_StillLeavesAFrozenNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		proxy := func(r *http.Request) (*http.Response, error) {
+			if isWaitCheck(r) {
+				return respond(http.StatusForbidden, "forbidden by the proxy")(r)
+			}
+			return hang(r)
+		}
+		c := clientOf(t, map[string]endpoint{"a:1": proxy, "b:1": leaderOf("c1", 1)}, "a:1", "b:1")
+		defer c.Close()
+		if _, err := c.Acquire(within(t, 5*time.Second), "x", AcquireOptions{Wait: Forever}); err != nil {
+			t.Errorf("Acquire returned %v, want a grant from the second server", err)
+		}
+	})
 }

@@ -102,7 +102,6 @@ type serverStatus struct {
 	leader string // base URL of the leader according to the server, or "" if it knows none
 	status wire.Status
 	origin origin
-	term   uint64
 	err    error
 }
 
@@ -119,7 +118,7 @@ func (api *API) fetchStatus(ctx context.Context, server string, timeout time.Dur
 }
 
 func (api *API) parseStatus(server string, res response) serverStatus {
-	v := serverStatus{server: server, origin: res.origin, term: res.term}
+	v := serverStatus{server: server, origin: res.origin}
 	v.err = json.Unmarshal(res.body, &v.status)
 	if v.status.Role == "leader" || res.gateway && v.status.Leader != nil {
 		v.leader = server

@@ -39,8 +39,6 @@ type request struct {
 	waitState *waitState
 	// deadline limits all attempts together.
 	deadline time.Time
-	// lateAfter, unless it is 0, shortens the time after which the request is late; see hedge.go.
-	lateAfter time.Duration
 	// leaderOnly is set if only the leader can serve the call, so a server that serves it is the
 	// leader.
 	leaderOnly bool
@@ -106,6 +104,14 @@ func (r request) waitLeft() time.Duration {
 		return 0
 	}
 	return max(time.Until(r.waitUntil), 0)
+}
+
+// untilLate returns how long a request that waits at a healthy server is still not late; see [API.monitor].
+func (r request) untilLate() time.Duration {
+	if r.waitState == nil || r.waitState.lateAt.Load() == nil {
+		return 0
+	}
+	return time.Until(*r.waitState.lateAt.Load())
 }
 
 // httpRequest returns the request for a URL. An empty key is not sent.

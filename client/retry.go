@@ -53,12 +53,8 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 			if err := api.pin.checkNotLeft(r.cluster); err != nil {
 				return response{}, err
 			}
-			var o outcome
-			if r.waitState != nil {
-				o = api.waitingAttempt(ctx, server, r, &failures, &outage)
-			} else {
-				o = api.hedgedAttempt(ctx, api.respondingServer(ctx, server, r), r, &failures)
-			}
+			outage.attemptStarted()
+			o := api.hedgedAttempt(ctx, api.respondingServer(ctx, server, r), r, &failures)
 			if o.verdict == definitive && o.err == nil {
 				return o.response, nil
 			}
@@ -78,7 +74,7 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 			if o.status == http.StatusGatewayTimeout {
 				r.got504 = true
 			}
-			outage.reportIfDue(func() error { return failures.err(ctx, r) })
+			outage.attemptFailed(func() error { return failures.err(ctx, r) })
 			if o.verdict == unknownEffect && r.notIdempotent {
 				return response{}, failures.err(ctx, r)
 			}
@@ -265,14 +261,6 @@ func overloadPause(refusal *Error) time.Duration {
 	return d/2 + rand.N(d)
 }
 
-// pauseAfter returns the pause before a failed attempt is repeated, after that many earlier failures.
-func pauseAfter(o outcome, failures int) time.Duration {
-	if o.err.isOverloaded() {
-		return overloadPause(o.err)
-	}
-	return backoff(failures)
-}
-
 // sleep waits for d. It returns false if ctx has ended.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
@@ -324,8 +312,9 @@ func WithTrouble(ctx context.Context, report func(error)) context.Context {
 
 // outageTimer measures how long no server has served a waiting request.
 type outageTimer struct {
-	report func(error) // nil if the caller wants no reports
-	since  time.Time
+	report       func(error) // nil if the caller wants no reports
+	since        time.Time
+	attemptStart time.Time // when the latest attempt began
 }
 
 func newOutageTimer(ctx context.Context, r request) outageTimer {
@@ -336,10 +325,16 @@ func newOutageTimer(ctx context.Context, r request) outageTimer {
 	return t
 }
 
-func (t *outageTimer) reset() { t.since = time.Now() }
+func (t *outageTimer) attemptStarted() { t.attemptStart = time.Now() }
 
-// reportIfDue is called after an attempt or a check of the wait has failed.
-func (t *outageTimer) reportIfDue(why func() error) {
+// attemptFailed is called after an attempt without a definitive response. A health check ends an
+// attempt at an unresponsive server within healthInterval + healthTimeout; see waitcheck.go. An
+// attempt that lasted longer was waiting at a healthy server, so its time does not count as an
+// outage.
+func (t *outageTimer) attemptFailed(why func() error) {
+	if time.Since(t.attemptStart) > healthInterval+healthTimeout {
+		t.since = time.Now()
+	}
 	if t.report != nil && time.Since(t.since) >= reportOutageAfter {
 		t.since = time.Now()
 		t.report(why())

@@ -23,7 +23,7 @@ import (
 //	roundTrip  checks that the server may be contacted, adds the API key, and does the HTTP request
 //
 // Two kinds of requests start further down. A request for one particular server follows no redirect
-// and starts at dispatch. Probes and polls start at roundTrip.
+// and starts at dispatch. Health checks start at exchange, and probes and polls at roundTrip.
 
 // balancerAttempts limits how often a request is sent to the same address in one round, if the client
 // may not follow its redirect. A load balancer that picks a node for each request may pick the leader
@@ -32,8 +32,10 @@ const balancerAttempts = 8
 
 // attempt sends a request to one server, and follows a redirect to the leader. It follows at most
 // one redirect: a second redirect means that leadership is moving, and the call retries in the next
-// round. ctx limits this attempt only; see [API.attemptContext]. follow may forbid the redirect.
-func (api *API) attempt(ctx context.Context, server string, r request, follow func(from, to string) bool) outcome {
+// round. ctx limits this attempt only; see [API.attemptContext].
+func (h *hedge) attempt(ctx context.Context, server string) outcome {
+	api, r := h.api, h.request
+	defer func() { h.move(server, "") }()
 	begun := time.Now()
 	o, redirected := api.dispatch(ctx, server, server+r.path, r), false
 	for sent := 1; o.err == nil && o.status == http.StatusTemporaryRedirect; sent++ {
@@ -44,7 +46,7 @@ func (api *API) attempt(ctx context.Context, server string, r request, follow fu
 		redirected = true
 		err := api.servers.checkRedirect(server, leader, *api.key.Load())
 		if err == nil {
-			if follow(server, leader) {
+			if h.move(server, leader) {
 				api.servers.setLeader(leader)
 				server = leader
 				o = api.dispatch(ctx, server, target, r)
@@ -70,7 +72,7 @@ func (api *API) attempt(ctx context.Context, server string, r request, follow fu
 		if r.waitState != nil {
 			took = 0 // the time in the queue says nothing about the server's speed
 		}
-		api.servers.leaderResponded(server, o.term, took)
+		api.servers.leaderResponded(server, took)
 		api.discoverMembers(server)
 	}
 	return o
@@ -84,9 +86,9 @@ func redirectRefused(server, leader string, why error) *Error {
 	}}
 }
 
-// dispatch passes a request to [API.exchange], either directly, as part of a batch, or as a wait. It
-// does not classify the response. If there is no response, the outcome has an error, and its verdict
-// says whether the request may have had an effect.
+// dispatch passes a request to [API.exchange], either directly, as part of a batch, or as a wait
+// that may need several connections. It does not classify the response. If there is no response,
+// the outcome has an error, and its verdict says whether the request may have had an effect.
 func (api *API) dispatch(ctx context.Context, server, target string, r request) outcome {
 	if err := ctx.Err(); err != nil { // a batch would be sent despite the ended context
 		return api.notSent(server, err)
@@ -170,6 +172,9 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 		res, err = readResponse(hc.Do(req))
 	}
 	ended(res)
+	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
+		err = errUnhealthy
+	}
 	switch {
 	case err != nil && conn.neverConnected(err, api.tracesConns):
 		return api.notSent(server, err)
@@ -186,9 +191,11 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 
 // link is what all calls know about one server. The API's mutex guards it.
 type link struct {
-	responses int  // number of responses so far
-	idle      int  // estimated number of idle connections
-	probing   bool // a probe is in flight
+	responses int          // number of responses so far
+	idle      int          // estimated number of idle connections
+	probing   bool         // a probe is in flight
+	health    *healthCheck // the latest health check, or nil
+	waiters   []*request   // the requests that wait at the server, in the order of their next lookups
 }
 
 func (api *API) linkLocked(server string) *link {

@@ -42,11 +42,7 @@ type serverList struct {
 	leader       string
 	respondedAt  time.Time     // when a leader last responded
 	respondedBy  string        // the leader that responded at that time
-	term         uint64        // the term of that response
 	responseTime time.Duration // how long that response took
-	// deposed is a former leader that was silent when the client learned of its successor, at deposedAt.
-	deposed   string
-	deposedAt time.Time
 	// newLeader is closed and replaced when a server other than respondedBy responds as the leader.
 	newLeader chan struct{}
 }
@@ -172,48 +168,24 @@ func (s *serverList) setLeader(server string) {
 }
 
 // leaderResponded records that the server has served a request that only a leader can serve.
-func (s *serverList) leaderResponded(server string, term uint64, took time.Duration) {
+func (s *serverList) leaderResponded(server string, took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.leader, s.respondedAt = server, time.Now()
-	s.term, s.responseTime = term, took
+	s.leader, s.respondedAt, s.responseTime = server, time.Now(), took
 	if server != s.respondedBy {
 		close(s.newLeader)
 		s.respondedBy, s.newLeader = server, make(chan struct{})
 	}
 }
 
-// lastResponseTime returns how long the leader took for its latest response.
-func (s *serverList) lastResponseTime() time.Duration {
+// recentResponseTime returns how long the leader took for its latest response, or 0 if that was long ago.
+func (s *serverList) recentResponseTime() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if time.Since(s.respondedAt) > 10*time.Second {
+		return 0
+	}
 	return s.responseTime
-}
-
-// foundLeader records that a late request has found the leader of a term at this server.
-func (s *serverList) foundLeader(server string, term uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.leader = server
-	if s.term != 0 && term > s.term && server != s.respondedBy {
-		s.deposed, s.deposedAt = s.respondedBy, time.Now()
-		s.moveToEndLocked(s.deposed)
-	}
-}
-
-// deposedTime is for how long late requests avoid a deposed leader.
-const deposedTime = 10 * time.Second
-
-// alternatives returns the servers to which a late request may turn. It omits a deposed leader, because every
-// request to a frozen node costs a new connection. If that node leads again, the others will name it.
-func (s *serverList) alternatives() []string {
-	order := s.order()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.deposed == s.leader || time.Since(s.deposedAt) > deposedTime {
-		return order
-	}
-	return slices.DeleteFunc(order, func(server string) bool { return server == s.deposed })
 }
 
 // nextLeader returns a channel that is closed when a new leader has responded to a call.
@@ -238,10 +210,6 @@ func (s *serverList) failed(server string) {
 	if s.leader == server {
 		s.leader = ""
 	}
-	s.moveToEndLocked(server)
-}
-
-func (s *serverList) moveToEndLocked(server string) {
 	if i := slices.Index(s.ranked, server); i >= 0 {
 		s.ranked = append(slices.Delete(s.ranked, i, i+1), server)
 	}

@@ -2,118 +2,123 @@ package client
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
 	"leasehold/httpapi/wire"
 )
 
-// A server sends nothing while a request waits in its queue, and neither does a paused server or a dead
-// connection. A health check cannot tell them apart, because it uses another connection, which a load
-// balancer may lead to another node. The client therefore checks a wait by looking up the request itself.
-// A lookup costs no log entry, and finds the leader like any other read; see hedge.go.
+// A server sends nothing while a request waits in its queue, which looks the same as a paused server or
+// a dead connection. The client therefore checks the health of a server while requests wait there. A waiting
+// request is late only while a check is late. The first check comes sooner than the others, because the
+// server may have been paused from the start.
 //
-// The waiters of a client take turns, so that their number does not multiply the requests. All of them see
-// the result of every check, because a new leader keeps their positions for only 5 s.
+// A check uses another connection, which a load balancer may lead to another node. So it is a lookup of a
+// waiting request, and the client sends the request again if it is not queued or the term has risen. The
+// lookup is a stale read, which every node serves immediately, even under overload.
 //
-// A check that fails proves nothing, so it neither closes a copy nor causes another copy.
+// The waiters at a server share the checks, and take turns at being looked up. Detecting a failure takes at
+// most healthInterval + healthTimeout, which is less than the time for which the next leader keeps a position.
 const (
-	// checkInterval is the time between two checks of a request. The first check comes sooner, because
-	// the server may have been paused from the start.
-	checkInterval = 2 * time.Second
-	checkTimeout  = 2 * time.Second
-	// checkValidity is how long a check counts as evidence that the leader responds.
-	checkValidity = checkInterval + checkTimeout
+	healthInterval = 2 * time.Second
+	healthTimeout  = 2 * time.Second
+	// queueingTime is the longest time that a leader needs to queue a request or to refuse it.
+	queueingTime = 2 * time.Second
 )
 
-// waitCheck is one lookup of a waiting request. Its other fields may be read once done is closed.
-type waitCheck struct {
-	done chan struct{}
-	next *waitCheck
+var (
+	errUnhealthy = errors.New("the server has stopped responding")
+	errInDoubt   = errors.New("the request no longer seems to wait at the leader")
+)
 
-	outcome
-	requestID string
-	sentAt    time.Time
-	overtook  bool // the lookup has left a silent server
+// healthCheck is one request that checks a server, for all requests that wait there.
+type healthCheck struct {
+	begun time.Time
+	next  time.Time // when the next check is due
+	done  chan struct{}
+
+	// These fields are set before done is closed.
+	passed  bool
+	term    uint64   // 0 unless the server has served the lookup
+	missing *request // the request that was looked up, if it is not queued
 }
 
-// nextCheck returns the check that will end next.
-func (api *API) nextCheck() *waitCheck {
+// monitor returns errUnhealthy or errInDoubt as the checks of a server require, or nil when ctx ends.
+func (api *API) monitor(ctx context.Context, server string, r request) error {
+	defer api.addWaiter(server, &r)()
+	sent := time.Now()
+	since, term := sent, uint64(0)
+	r.waitState.lateAt.Store(new(sent.Add(hedgeAfter + minProbePause)))
+	for due := sent.Add(hedgeAfter); sleep(ctx, time.Until(due)); {
+		check := api.joinHealthCheck(server, since)
+		select {
+		case <-check.done:
+		case <-ctx.Done():
+			return nil
+		}
+		switch {
+		case !check.passed:
+			return errUnhealthy
+		case term != 0 && check.term > term:
+			return errInDoubt
+		case check.missing == &r && check.begun.Sub(sent) >= queueingTime:
+			return errInDoubt
+		}
+		since, due, term = check.begun, check.next, max(term, check.term)
+		r.waitState.lateAt.Store(new(since.Add(healthInterval + hedgeAfter)))
+	}
+	return nil
+}
+
+// addWaiter lets a request take turns at the lookups of a server, until remove is called.
+func (api *API) addWaiter(server string, r *request) (remove func()) {
 	api.mu.Lock()
 	defer api.mu.Unlock()
-	return api.check
-}
-
-// keepChecking checks a waiting request until ctx ends.
-func (api *API) keepChecking(ctx context.Context, acquire request) {
-	r := lookupRequest(acquire.requestID, acquire.name)
-	r.requestID = acquire.requestID
-	r.lateAfter = minProbePause // the server has already been silent for hedgeAfter
-	for pause, failures := hedgeAfter, 0; sleep(ctx, pause); r.lateAfter = 0 {
-		if o := api.checkInTurn(ctx, r); o.verdict == definitive {
-			pause, failures = checkInterval, 0
-		} else {
-			pause, failures = pauseAfter(o, failures), failures+1
-		}
-	}
-}
-
-// checkInTurn makes one attempt of a lookup, and passes its outcome to all waiters.
-func (api *API) checkInTurn(ctx context.Context, r request) outcome {
-	select {
-	case notBefore := <-api.checkTurn:
-		sleep(ctx, time.Until(notBefore))
-	case <-ctx.Done():
-		return outcome{}
-	}
-	c := api.nextCheck()
-	c.requestID, c.sentAt = r.requestID, time.Now()
-	r.deadline = c.sentAt.Add(checkTimeout)
-	defer func() { api.checkTurn <- c.sentAt.Add(minProbePause) }()
-	var failures failureLog
-	c.outcome = api.hedgedAttempt(ctx, api.servers.order()[0], r, &failures)
-	c.overtook = failures.abandoned
-	if ctx.Err() == nil {
+	l := api.linkLocked(server)
+	l.waiters = append(l.waiters, r)
+	return func() {
 		api.mu.Lock()
 		defer api.mu.Unlock()
-		c.next = &waitCheck{done: make(chan struct{})}
-		api.check = c.next
-		close(c.done)
+		l.waiters = slices.DeleteFunc(l.waiters, func(other *request) bool { return other == r })
 	}
-	return c.outcome
 }
 
-// foundLeader reports whether the leader has responded to a check, even if with a refusal.
-func (c *waitCheck) foundLeader() bool { return c.verdict == definitive || c.err.isOverloaded() }
-
-// leaderView is what the checks have shown one waiter about the leader.
-type leaderView struct {
-	seenAt     time.Time // when the leader last responded; zero before the first response
-	term       uint64
-	searchFrom time.Time // when the first check since then was sent, or zero
+// joinHealthCheck returns the latest check of a server if it began after since, and starts a check otherwise.
+func (api *API) joinHealthCheck(server string, since time.Time) *healthCheck {
+	api.mu.Lock()
+	defer api.mu.Unlock()
+	l := api.linkLocked(server)
+	if l.health == nil || !l.health.begun.After(since) {
+		r := l.waiters[0]
+		l.waiters = append(l.waiters[1:], r)
+		pause := max(healthInterval/time.Duration(len(l.waiters)), minProbePause)
+		l.health = &healthCheck{begun: time.Now(), next: time.Now().Add(pause), done: make(chan struct{})}
+		go api.runHealthCheck(api.shared, server, r, l.health)
+	}
+	return l.health
 }
 
-// doubts records a check, and reports whether the request must be sent to the server that has responded.
-func (w *waiter) doubts(c *waitCheck) bool {
-	before := w.leader
-	if before.searchFrom.IsZero() {
-		before.searchFrom = c.sentAt
+// runHealthCheck looks up a waiting request. Any response passes, unless it comes from another cluster.
+func (api *API) runHealthCheck(shared context.Context, server string, r *request, check *healthCheck) {
+	defer close(check.done)
+	ctx, cancel := context.WithTimeout(shared, healthTimeout)
+	defer cancel()
+	lookup := lookupRequest(r.requestID, r.name, url.Values{"consistency": {string(Stale)}})
+	o := api.exchange(ctx, server, server+lookup.path, lookup)
+	if o.err == nil && o.status != http.StatusOK && o.origin.cluster == "" { // a proxy may block lookups
+		o = api.exchange(ctx, server, server+"/livez", get("/livez", nil))
 	}
-	if !c.foundLeader() {
-		w.leader = before
-		return false
+	check.passed = o.err == nil || shared.Err() != nil // Close does not end a wait
+	var known []wire.Request
+	if o.status != http.StatusOK || json.Unmarshal(o.body, &known) != nil {
+		return
 	}
-	w.leader = leaderView{seenAt: time.Now(), term: c.term}
-	wasLate := c.overtook || time.Since(before.searchFrom) > hedgeAfter
-	known, _ := c.value.([]wire.Request)
-	isQueued := func(r wire.Request) bool { return r.State == "queued" }
-	switch {
-	case c.err == nil && c.requestID == w.request.requestID && !slices.ContainsFunc(known, isQueued):
-		return true // the copy has not arrived, or its response has not
-	case before.seenAt.IsZero():
-		return wasLate // a leader may have frozen just after it queued the request
-	case c.term != before.term:
-		return true
+	check.term = o.term
+	if !slices.ContainsFunc(known, func(k wire.Request) bool { return k.State == "queued" }) {
+		check.missing = r
 	}
-	return wasLate && c.server != w.current.server.Load() // for example, one of two proxies hangs
 }

@@ -66,19 +66,19 @@ var mistakes = []struct {
 	},
 	{
 		"does not notice a paused node while it waits", "waiter-leader-paused", "look up the request",
-		"longwait.go", "if w.doubts(check) {", "if false {",
+		"longwait.go", "err := api.monitor(checking, server, r)", "<-checking.Done()\nvar err error",
 	},
 	{
 		"trusts a new leader that finds its request queued", "waiter-behind-balancer", "the leader has changed",
-		"waitcheck.go", "case before.seenAt.IsZero():", "case true:\nreturn false\ncase before.seenAt.IsZero():",
+		"waitcheck.go", "term != 0 && check.term > term", "false",
 	},
 	{
 		"ignores the state of its waiting request", "waiter-dead-connection", "still waits on a dead connection",
-		"waitcheck.go", "case c.err == nil && ", "case false && ",
+		"waitcheck.go", "check.missing == &r", "false",
 	},
 	{
 		"does not overlap long waits", "long-wait", "on a second connection",
-		"longwait.go", "if w.request.waitLeft() > limit {", "if false {",
+		"longwait.go", "if r.waitLeft() > limit {", "if false {",
 	},
 	{
 		"forgets a cancelled acquire", "cancel-race", "release its grant",
