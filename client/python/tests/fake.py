@@ -148,7 +148,7 @@ class World:
     @asynccontextmanager
     async def open(self, url, headers, body, on_send):
         await asyncio.sleep(0)
-        url = urlsplit(url.server + url.target)
+        url = urlsplit(url.server.partition("#")[0] + url.target)
         if url.hostname in self.down:
             raise Failure("connection refused")
         if self.idle[url.hostname]:
@@ -173,7 +173,8 @@ class World:
             handler = self.handlers.get("/".join(url.path.split("/")[:3]))
             follows = self.leader not in (None, request.node)
             listed = None if follows else self.is_listed(request)
-            if follows and url.path not in ("/livez", "/v1/status", "/v1/events"):
+            stale = request.query.get("consistency") == "stale"
+            if follows and not stale and url.path not in ("/livez", "/v1/status", "/v1/events"):
                 status, content, *more = redirect(f"http://{self.leader}:1{url.path}")
             elif listed is False:
                 status, content, *more = problem(421, "other_cluster")

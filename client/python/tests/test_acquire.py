@@ -84,6 +84,20 @@ async def test_long_wait_always_has_an_open_connection_even_if_an_extension_fail
 
 
 @on_fake_clock
+async def test_waiters_share_a_probe_and_leave_a_silent_server_with_the_rest_of_their_wait(world):
+    async def silent_a(request):
+        if request.node == "a":
+            await silence()
+
+    await world.acquire("first")
+    world.requests.clear()
+    world.handlers = {"/v1/acquire": silent_a, "/v1/requests": silent_a}
+    await asyncio.gather(*(world.acquire(f"job{i}", wait=60) for i in range(5)))
+    assert len(world.sent("/v1/requests")) == 1
+    assert [(r.at, r.body["wait_ms"]) for r in world.sent("/v1/acquire") if r.node == "b"] == [(2.3, 57_700)] * 5
+
+
+@on_fake_clock
 async def test_unlimited_wait_survives_an_outage_and_a_full_queue_and_reports_both(world):
     world.down = set("abc")
     world.script("/v1/acquire", *[problem(429, "too_many_waiters")] * 3, problem(410, "request_ended"))

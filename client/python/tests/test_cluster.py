@@ -92,27 +92,38 @@ async def test_vote_waits_a_limited_time_for_the_addresses_of_a_name(world: Worl
     assert (link.identity.cluster, now()) == (("c1", 0.1) if lookup_time < 2 else ("c2", 1))
 
 
-@pytest.mark.parametrize(
-    ("servers", "timeout", "limit"),
-    [
-        ("a:1,b:1", 10, 0.3),
-        ("b:1,a:1", 10, 0.6),
-        ("dead:1,b:1,a:1", 10, 0.8),
-        ("a:1,b:1,c:1", 10, 1),
-        ("a:1,b:1,c:1", 1, 0.3),
-    ],
-)
+@pytest.mark.parametrize("timeout", [2, 10])
+@pytest.mark.parametrize("servers", ["a:1,b:1", "b:1,a:1", "dead:1,b:1,a:1", "a:1,b:1,c:1"])
 @on_fake_clock
-async def test_silent_servers_delay_the_vote_briefly(world: World, servers: str, timeout: int, limit: float) -> None:
+async def test_silent_servers_leave_time_for_the_call_after_the_vote(world: World, servers: str, timeout: int) -> None:
     world.connect(servers, timeout=timeout)
     world.leader, world.lists, world.frozen, world.down = "a", False, {"b", "c"}, {"dead"}
     await world.acquire()
-    assert now() <= limit
+    assert now() <= min(2, timeout / 2) + 0.5
 
 
-@pytest.mark.parametrize(("near", "far"), [(0, 0.9), (1.2, 1.9)])
 @on_fake_clock
-async def test_near_stranger_does_not_outvote_a_distant_majority(world: World, near: float, far: float) -> None:
+async def test_silent_address_of_a_name_delays_the_vote_briefly(world: World) -> None:
+    world.connect("a:1")
+    world.expand = lambda server: [server] if "#" in server else [f"{server}#1", f"{server}#2"]
+    world.handlers["/livez"] = lambda _: silence() if len(world.requests) > 1 else asyncio.sleep(0)
+    await world.session.cluster.link.await_pin()
+    assert now() == 1
+
+
+@on_fake_clock
+async def test_near_stranger_does_not_win_against_one_distant_server(world: World) -> None:
+    world.connect("a:1,b:1")
+    world.identity["a"] = ("c2", "c2")
+    world.handlers["/livez"] = lambda request: asyncio.sleep(0 if request.node == "a" else 1.5)
+    with pytest.raises(Unavailable, match="disagree"):
+        await world.acquire()
+
+
+@pytest.mark.parametrize(("near", "far", "timeout"), [(0, 1.9, 10), (0, 0.7, 2), (1.2, 1.9, 10)])
+@on_fake_clock
+async def test_near_stranger_does_not_outvote_a_majority(world: World, near: float, far: float, timeout: int) -> None:
+    world.connect(timeout=timeout)
     world.identity["a"] = ("c2", "c2")
     world.handlers["/livez"] = lambda request: asyncio.sleep(near if request.node == "a" else far)
     await world.acquire("first")

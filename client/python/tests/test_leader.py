@@ -138,6 +138,17 @@ async def test_slow_leader_gets_an_acquire_once_and_a_renewal_a_few_times(world:
     assert (world.dials["b"], world.dials["c"]) == (1, 1)
 
 
+@on_fake_clock
+async def test_healthy_wait_causes_no_probe_and_no_further_dial(world: World) -> None:
+    world.leader = "a"
+    world.handlers["/v1/acquire"] = lambda _: asyncio.sleep(20)
+    await world.acquire(wait=60)
+    assert [check.at for check in world.sent("/v1/requests")] == pytest.approx([0.3 + 2 * i for i in range(10)])
+    assert not world.sent("/v1/status")
+    assert world.dials == {"a": 2}
+    assert all(check.query == {"name": "job", "consistency": "stale"} for check in world.sent("/v1/requests"))
+
+
 @pytest.mark.parametrize("ttl", [2, 3, 10])
 @on_fake_clock
 async def test_renewal_is_repeated_on_a_new_connection_if_the_idle_ones_are_dead(world: World, ttl: int) -> None:
@@ -281,6 +292,18 @@ async def test_call_goes_to_the_load_balancer_that_names_an_unknown_leader(world
     world.script("/v1/status", *[(200, {"leader": {"address": "hidden:1"}})] * 1000)
     await world.acquire()
     assert now() < 0.7
+
+
+@on_fake_clock
+async def test_overloaded_copy_does_not_end_the_attempt_that_waits_in_the_queue(world: World) -> None:
+    async def acquire(request: Sent) -> Any:
+        return OVERLOADED if request.node == "b" else await asyncio.sleep(5)
+
+    world.handlers = {"/v1/acquire": acquire, "/v1/requests": lambda _: asyncio.sleep(0.6)}
+    world.script("/v1/status", *[(200, {"leader": {"address": "b:1"}})] * 1000)
+    await world.acquire(wait=60)
+    first, *copies = world.sent("/v1/acquire")
+    assert (first.closed_at, set(nodes(copies))) == (5, {"b"})
 
 
 @on_fake_clock

@@ -10,7 +10,7 @@ read the modules in this order:
     lease      the deadline and the states of a grant
     renewer    renewals
     holdings   the other ways in which the client learns of a loss
-    acquire    acquiring, and cleaning up after a failure; queueing has the wait in the queue
+    acquire    acquiring, waiting in the queue, and cleaning up after a failure
     cluster    finding the leader, and retrying
     exchange   one request, and the choice of a cluster
     transport  HTTP connections; resolver has the DNS lookups

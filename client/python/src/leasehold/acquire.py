@@ -1,4 +1,4 @@
-"""Acquiring a lease, and cleaning up after a failure.
+"""Acquiring a lease, waiting in its queue, and cleaning up after a failure.
 
 An `Acquisition` has one request ID, which it keeps through all retries, so that it causes at most
 one grant and keeps its position in the queue. It passes through these steps:
@@ -22,14 +22,15 @@ A reclaim can race with two other grants of the same holder:
 
 import asyncio
 import itertools
+import math
 import secrets
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 from urllib.parse import urlencode
 
-from .cluster import REPORT_INTERVAL, Search
-from .config import FOREVER, Options, split_slot
+from .cluster import OVERLAP, REPORT_INTERVAL, Attempt, Exchange, Search
+from .config import FOREVER, Options, millis, split_slot
 from .errors import (
     InvalidArgument,
     LeaseholdError,
@@ -44,9 +45,8 @@ from .exchange import ATTEMPT_TIMEOUT, Request, Response
 from .holdings import Claim
 from .interrupt import cancel_on_loss
 from .lease import RECLAIMED, RESTORED, Grant, Keeper
-from .queueing import Wait
 from .session import Session
-from .tasks import backoff, first_of, now
+from .tasks import backoff, discard, first_of, now
 from .watch import read_leases
 
 LIMIT_CODES = ("too_many_waiters", "too_many_leases", "quota_exceeded")
@@ -122,6 +122,7 @@ class Acquisition:
         self._reclaim = reclaim
         self.may_have_grant = False  # is set when `run` fails
         self._id = secrets.token_hex(16)
+        self._lookup = f"/v1/requests/{self._id}?{urlencode({'name': name})}"
         self._body: dict[str, Any] = {
             "name": name,
             "holder": session.holder,
@@ -219,23 +220,68 @@ class Acquisition:
             self._session.holdings.end(lowest, own[lowest], RECLAIMED)
             self._body.update(reclaim=True, reclaim_token=own[lowest])
 
-    async def _call(self, request: Request) -> Response:
+    async def _call(self, request: Request, exchange: Exchange | None = None) -> Response:
         """Send the acquire or a request that prepares it. All of them outlast an outage for as long as the wait."""
         if not self._options.wait:
             return await self._cluster.call(request)
-        return await Search(self._cluster, request, max(self._until, now()) + self._session.config.timeout).run()
+        deadline = max(self._until, now()) + self._session.config.timeout
+        return await Search(self._cluster, request, deadline, exchange).run()
 
     async def _send(self, queue: bool) -> Response:
-        if queue:
-            response = await Wait(self._cluster, self._session.waiters, self._request, self._until, self._lookup).run()
-        else:
-            response = await self._call(self._request)
+        response = await self._call(self._request, self._wait_at if queue else None)
         if self._cluster.is_current(response):
             if response.status == 200:
                 self._session.holdings.saw_grant(response.body["name"], response.body["token"])
             elif lease := field(response.body, "lease", dict[str, Any]()):
                 self._session.holdings.saw_lease(lease, field(lease, "index", 0))
         return response
+
+    async def _wait_at(self, attempt: Attempt) -> Response:
+        """Wait in the queue at one server, for as long as that server passes its health checks.
+
+        A server limits the wait of one HTTP request, but keeps a position until the longest wait of all
+        connections with the request ID has ended. So a long wait overlaps its connections:
+
+            older  |------------ limit ------------| closed by the client
+            newer                        |-overlap-|---------- limit ---- ...
+
+        A grant is reported on both connections, and the first report counts. If the newer connection
+        fails, it is opened again. If the older connection fails, the newer one takes over.
+        """
+        limit = self._session.config.max_request_wait
+        overlap = min(OVERLAP, limit / 2)
+        connections: list[asyncio.Task[Response]] = []  # at most two, the older one first
+        open_at, close_at = now(), math.inf
+        monitor = self._cluster.tasks.spawn(self._cluster.monitor(attempt, self._lookup))
+
+        async def connect() -> Response:
+            wait = min(self._until - now(), limit)
+            self._body["wait_ms"] = max(millis(wait), 1)  # 0 would not be a wait
+            return await self._cluster.link.exchange(attempt.url, self._request, max(wait, 0) + ATTEMPT_TIMEOUT)
+
+        try:
+            while True:
+                moment = now()
+                if moment >= close_at:
+                    discard(connections.pop(0))
+                    close_at = math.inf
+                if moment >= open_at:
+                    connections.append(self._cluster.tasks.spawn(connect()))
+                    open_at = moment + (limit - overlap) if self._until - moment > limit else math.inf
+                    close_at = moment + overlap if len(connections) == 2 else math.inf
+                await first_of([monitor, *connections], min(open_at, close_at))
+                for connection in [c for c in connections if c.done()]:
+                    if len(connections) == 1 or (not connection.exception() and connection.result().status == 200):
+                        return connection.result()
+                    if connection is connections[-1]:
+                        open_at = now() + backoff(4)
+                    connections.remove(connection)
+                    close_at = math.inf
+                if monitor.done():
+                    raise monitor.result()
+        finally:
+            for task in (monitor, *connections):
+                discard(task)
 
     async def _keep(self, response: Response, claim: Claim) -> Grant:
         """Turn a successful response into a grant with a deadline that is safe and useful.
@@ -292,13 +338,9 @@ class Acquisition:
         else:
             self._session.abandoned.pop(self._id, None)
 
-    def _lookup(self) -> Request:
-        path = f"/v1/requests/{self._id}?{urlencode({'name': self._name})}"
-        return Request(path, None, lambda body: isinstance(body, list))
-
     async def _release_if_granted(self) -> bool:
         """Look the request up, and report whether it is settled. A request makes at most one grant."""
-        response = await self._cluster.call(self._lookup())
+        response = await self._cluster.call(Request(self._lookup, None, lambda body: isinstance(body, list)))
         for known in response.result():
             if field(known, "holder", "") != self._session.holder:
                 continue

@@ -22,13 +22,17 @@ from urllib.parse import urljoin, urlsplit
 
 from .config import Config, parse_server
 from .errors import Failure, OutcomeUnknown, OutcomeUnknownAndUnavailable, Unavailable, field
-from .exchange import ATTEMPT_TIMEOUT, PROBE_TIMEOUT, STATUS, Link, Request, Response, Retry
+from .exchange import ATTEMPT_TIMEOUT, PROBE_TIMEOUT, STATUS, Link, Request, Response, Retry, Unserved
 from .holdings import Holdings
 from .tasks import Tasks, backoff, discard, first_of, now, timeout_at
 from .transport import URL, Transport
 
 LATE_AFTER = 0.3
 MIN_PROBE_PAUSE, MAX_PROBE_PAUSE = 0.1, 1.0
+CHECK_INTERVAL = 2.0  # with PROBE_TIMEOUT, less than the 5 s for which the next leader keeps a position in the queue
+MIN_CHECK_INTERVAL = 0.1
+QUEUED_WITHIN = 2.0  # how long a slow leader may take to queue a request
+OVERLAP = 5.0  # how long a waiting request stays open after it was sent again
 UNREACHABLE_AFTER = 5.0  # of silence from a server that is not configured
 REPORT_INTERVAL = 5.0  # between two reports of trouble that continues
 MAX_CONCURRENT_CALLS = 32  # waits, watches and renewals do not count
@@ -40,7 +44,20 @@ class Attempt:
     """One copy of a request."""
 
     url: URL  # where it waits now
-    since: float  # from when a response is expected; in the future during a pause
+    since: float  # from when a response is expected; in the future during a pause or a healthy wait
+    send_again: Callable[[str], None]  # starts another attempt at a server
+    doubted: bool = False  # it was sent again, and stays open only to keep the position in the queue
+
+
+@dataclass
+class Waiter:
+    """An attempt that waits in a queue. Its checks end when `verdict` is set or cancelled."""
+
+    attempt: Attempt
+    lookup: str
+    sent_at: float
+    verdict: asyncio.Future[Failure | None]  # None is a doubt
+    term: float = 0  # the first one that a check has shown
 
 
 Exchange = Callable[[Attempt], Awaitable[Response]]
@@ -67,6 +84,7 @@ class Cluster:
         self._last_answer = 0.0  # when the cluster last responded to a call
         self._probe_number = itertools.count()
         self._next_probe_at = 0.0
+        self._waiters: dict[str, list[Waiter]] = {}  # by server, in the order of their next lookups
 
     def servers(self) -> list[str]:
         """Return the servers in the order in which to try them. Each address keeps its position while it exists."""
@@ -116,8 +134,7 @@ class Cluster:
 
     async def _ask_for_leader(self, server: str) -> None:
         with suppress(Failure):
-            request = Request(STATUS, None, lambda _: True)
-            status = (await self.link.exchange(URL(server, STATUS), request, PROBE_TIMEOUT)).body
+            status = (await self._get(server, STATUS, PROBE_TIMEOUT)).body
             address = field(field(status, "leader", dict[str, str]()), "address", "")
             named = parse_server(f"{urlsplit(server).scheme}://{address}")
             if named and not self.is_configured(named) and named not in self.link.heard_at:
@@ -127,6 +144,64 @@ class Cluster:
                 self.probe_answered.set()
                 self.probe_answered.clear()
         self._probing.remove(server)
+
+    async def monitor(self, attempt: Attempt, lookup: str) -> Failure:
+        """Return when a waiting attempt must end. All waiters at a server share its health checks.
+
+        A check may take another connection than the wait, to another node. So each check looks one request up.
+        If that request is not queued, or the term has risen, the attempt is doubted and sent again. A lagging
+        node may raise a needless doubt, so the attempt stays open for a while, and its response still counts.
+        """
+        server = attempt.url.server
+        attempt.since, attempt.doubted = now() + LATE_AFTER, False
+        if server not in self._waiters:
+            self.tasks.spawn(self._check_regularly(server))
+        waiter = Waiter(attempt, lookup, now(), asyncio.Future())
+        self._waiters.setdefault(server, []).append(waiter)
+        if failure := await waiter.verdict:
+            return failure
+        attempt.doubted = True
+        attempt.send_again(server)
+        await asyncio.sleep(OVERLAP)
+        return Failure("the request may no longer be in the queue")
+
+    async def _check_regularly(self, server: str) -> None:
+        next_at = math.inf
+        while waiters := [waiter for waiter in self._waiters[server] if not waiter.verdict.done()]:
+            self._waiters[server] = waiters
+            pause = min(next_at, *(waiter.attempt.since for waiter in waiters)) - now()
+            if pause > 0.001:
+                await asyncio.sleep(min(pause, LATE_AFTER))  # a waiter may join meanwhile
+                continue
+            next_at = now() + CHECK_INTERVAL / len(waiters)
+            waiters.append(waiters.pop(0))
+            await asyncio.gather(self._check(server, waiters[-1]), asyncio.sleep(MIN_CHECK_INTERVAL))
+        del self._waiters[server]
+
+    async def _check(self, server: str, subject: Waiter) -> None:
+        """Look one request up. Any response passes, unless it is from another cluster."""
+        begun, failure, term, missing = now(), None, 0.0, False
+        limit = PROBE_TIMEOUT if self.link.identity.cluster else ATTEMPT_TIMEOUT  # it may have to wait for the vote
+        try:
+            with suppress(Unserved):
+                response = await self._get(server, f"{subject.lookup}&consistency=stale", limit)
+                if response.status == 200 and isinstance(response.body, list):
+                    queued = any(field(known, "state", "") == "queued" for known in response.body)
+                    term, missing = response.term, not queued and begun - subject.sent_at >= QUEUED_WITHIN
+        except Failure as error:
+            failure = Failure(f"the health check has failed: {error}")
+        for waiter in self._waiters[server]:
+            too_new = waiter.sent_at > begun and waiter.attempt.since > now()
+            if waiter.verdict.done() or too_new:
+                continue
+            waiter.term = waiter.term or term
+            if failure or term > waiter.term or (missing and waiter is subject):
+                waiter.verdict.set_result(failure)
+            else:
+                waiter.attempt.since = begun + CHECK_INTERVAL
+
+    async def _get(self, server: str, path: str, limit: float) -> Response:
+        return await self.link.exchange(URL(server, path), Request(path, None, lambda _: True), limit)
 
 
 class Search:
@@ -146,46 +221,46 @@ class Search:
         self._failures: dict[str, str] = {}
         self._report_at = now() + REPORT_INTERVAL
 
-    async def run(self, first: str = "") -> Response:
-        with suppress(TimeoutError):
-            async with timeout_at(self._deadline):
-                while True:
-                    self._tried.clear()
-                    if first and not self.round and (response := await self._race(first)):
-                        return response
-                    while untried := [server for server in self._cluster.servers() if server not in self._tried]:
-                        if response := await self._race(untried[0]):
-                            return response
-                    await asyncio.sleep(min(backoff(self.round), self._request.patience()))
-                    self.round += 1
+    async def run(self) -> Response:
+        try:
+            with suppress(TimeoutError):
+                async with timeout_at(self._deadline):
+                    while True:
+                        self._tried.clear()
+                        while untried := [server for server in self._cluster.servers() if server not in self._tried]:
+                            if response := await self._race(untried[0]):
+                                return response
+                        await asyncio.sleep(min(backoff(self.round), self._request.patience()))
+                        self.round += 1
+        finally:
+            self.end_others()
+            if self._open:
+                await asyncio.wait(self._open)
         if self._request.body is not None and self._request.unanswered:
             kind = OutcomeUnknown if self._request.unanswered > self._request.early else OutcomeUnknownAndUnavailable
             raise kind(f"{self._request.path} may or may not have taken effect: {self._trouble()}")
         raise Unavailable(f"no server could serve {self._request.path}: {self._trouble()}")
 
     async def _race(self, first: str) -> Response | None:
-        """Return the first response of an attempt or of those that join it, or None if all of them fail."""
+        """Return the first response of an attempt or of those that join it, or None if all fail or are doubted."""
         self._start(first)
         self._helpers = [self._cluster.tasks.spawn(self._supervise())]
         if self._request.patience() < math.inf:
             self._helpers.append(self._cluster.tasks.spawn(self._repeat()))
-        try:
-            while self._open:
-                task = await self._ended.get()
-                server = self._open.pop(task).url.server
-                try:
-                    if not task.cancelled():
-                        response = task.result()
-                        self._cluster.promote(server)
-                        return response
-                except Failure as failure:
-                    self._cluster.demote(server)
-                    self._note(server, str(failure))
-            return None
-        finally:
-            self.end_others()
-            if self._open:
-                await asyncio.wait(self._open)
+        while not all(attempt.doubted for attempt in self._open.values()):
+            task = await self._ended.get()
+            server = self._open.pop(task).url.server
+            try:
+                if not task.cancelled():
+                    response = task.result()
+                    self._cluster.promote(server)
+                    return response
+            except Failure as failure:
+                self._cluster.demote(server)
+                self._note(server, str(failure))
+        for helper in self._helpers:
+            discard(helper)
+        return None
 
     def end_others(self) -> None:
         """End all attempts except the current task. An attempt calls this before it consumes a stream."""
@@ -193,15 +268,11 @@ class Search:
             if task is not asyncio.current_task():
                 discard(task)
 
-    def _start(self, server: str) -> asyncio.Task[Response]:
-        attempt = Attempt(URL(server, self._request.path), now())
+    def _start(self, server: str) -> None:
+        attempt = Attempt(URL(server, self._request.path), now(), self._start)
         task = self._cluster.tasks.spawn(self._attempt(attempt))
         task.add_done_callback(self._ended.put_nowait)
         self._open[task] = attempt
-        return task
-
-    def _running(self) -> list[asyncio.Task[Response]]:
-        return [task for task in self._open if not task.done()]
 
     async def _attempt(self, attempt: Attempt) -> Response:
         response = await self._visit(attempt)
@@ -247,7 +318,7 @@ class Search:
         """Start further attempts while the newest attempt is late."""
         cluster = self._cluster
         late_after = min(LATE_AFTER, (self._deadline - now()) / 4, self._request.patience())
-        while running := self._running():
+        while running := [task for task in self._open if not (task.done() or self._open[task].doubted)]:
             attempt = self._open[running[-1]]
             server, since = attempt.url.server, attempt.since
             if now() < since + late_after:
@@ -293,7 +364,8 @@ class Search:
 
     def _waits_at(self, server: str) -> bool:
         servers = [server, *self._cluster.link.resolver.expand(server)]
-        return any(self._open[task].url.server in servers for task in self._open.keys() - self._earlier)
+        attempts = [self._open[task] for task in self._open.keys() - self._earlier]
+        return any(attempt.url.server in servers and not attempt.doubted for attempt in attempts)
 
     def _note(self, server: str, why: str) -> None:
         """Remember why a server has not served the request, and log trouble that lasts."""

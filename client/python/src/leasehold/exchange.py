@@ -28,8 +28,7 @@ from .transport import URL, Incoming, Transport
 
 ATTEMPT_TIMEOUT = 3.0
 PROBE_TIMEOUT = 2.0
-# How long the first vote waits for missing votes that could beat the leading cluster, or could only cause a tie.
-VOTE_PATIENCE, VOTE_GRACE = 1.0, 0.25
+VOTE_GRACE = 1.0  # how long the first vote waits for further addresses of the listed names
 MAX_BODY = 8 << 20  # more than a page of leases with the largest values
 STATUS = "/v1/status"
 
@@ -92,8 +91,7 @@ class Response:
     sent_at: float  # a time before the request was sent
     life: str
     location: str
-    server: str
-    term: str
+    term: float
 
     @property
     def code(self) -> str:
@@ -106,7 +104,11 @@ class Response:
         return self.body
 
 
-class Retry(Failure):
+class Unserved(Failure):
+    """A proxy or a node of the cluster has responded, but has not served the request."""
+
+
+class Retry(Unserved):
     """The server is the right one, but the request must be sent to it again after a pause."""
 
     def __init__(self, why: str, pause: float = 0) -> None:
@@ -142,11 +144,12 @@ class Link:
         if status == 200 and not request.fits(body):
             raise Failure("the response has the status 200, but does not fit the request")
         if status not in (200, 307) and not (field(body, "code", "") and status >= 400):
-            raise Failure(f"the response with the status {status} is not from leasehold")
+            raise Unserved(f"the response with the status {status} is not from leasehold")
         if status != 200:
             request.unanswered -= 1
         location, term = incoming.headers.get("location", ""), incoming.headers.get("x-leasehold-term", "")
-        return Response(status, body, sent_at, Identity.of(incoming.headers).life, location, url.server, term)
+        life = Identity.of(incoming.headers).life
+        return Response(status, body, sent_at, life, location, float(term) if term.isdecimal() else 0)
 
     def has_found_cluster(self) -> bool:
         """Report whether a cluster is pinned, or has no rival. A cluster without a leader cannot confirm itself."""
@@ -204,9 +207,11 @@ class Link:
             raise Retry("the node could not confirm the list of servers")
         if not seen.cluster:
             # A node that has not joined a cluster applies nothing. A proxy may have passed the request on.
-            if "x-leasehold-node" in incoming.headers:
-                request.unanswered -= 1
-            raise Failure(f"the response with the status {status} names no leasehold cluster")
+            why = f"the response with the status {status} names no leasehold cluster"
+            if "x-leasehold-node" not in incoming.headers:
+                raise Unserved(why)
+            request.unanswered -= 1
+            raise Failure(why)
         if not self.identity.cluster:
             self._candidates.add(seen)
             if not lists_servers or incoming.headers.get("x-leasehold-listed") == "true":
@@ -255,10 +260,10 @@ class Link:
     async def _vote(self) -> str:
         """Pin the identity of most servers, or return why not. Once a cluster is pinned, only its nodes count."""
         limit = min(PROBE_TIMEOUT, self._config.timeout / 2)
-        patience = limit if self.identity.cluster else min(VOTE_PATIENCE, limit / 2)
+        grace = limit if self.identity.cluster else min(VOTE_GRACE, limit / 2)  # a move to another life is not hurried
         unknown = [name for name in self._config.servers if not self.resolver.knows(name)]
         with suppress(TimeoutError):
-            async with asyncio.timeout(patience):  # each address of a name has a vote
+            async with asyncio.timeout(grace):  # each address of a name has a vote
                 await asyncio.gather(*(self.resolver.resolve(name) for name in unknown), return_exceptions=True)
         votes: dict[str, Identity] = {}
         failures: list[str] = []
@@ -279,8 +284,8 @@ class Link:
             lead = ranking[0][1] - sum(count for _, count in ranking[1:]) if ranking else 0
             if lead > len(pending):
                 break
-            if lead and not self.identity.cluster:  # a move to another life ends all leases, so it is never hurried
-                end = min(end, now() + (min(VOTE_GRACE, patience) if lead == len(pending) else patience))
+            if lead and {server.partition("#")[0] for server in votes} >= set(self._config.servers):
+                end = min(end, now() + grace)
         if not ranking:
             return "; ".join(failures)
         if len(ranking) > 1 and ranking[0][1] == ranking[1][1]:
@@ -294,17 +299,17 @@ class Link:
         return ""
 
 
-def _failure(request: Request, status: int, problem: Any) -> Failure:
+def _failure(request: Request, status: int, problem: Any) -> Unserved:
     """Return the failure for a response that says that the node could not serve the request."""
     if not (code := field(problem, "code", "")):
-        return Failure(f"the response with the status {status} is not from leasehold")
+        return Unserved(f"the response with the status {status} is not from leasehold")
     why = field(problem, "detail", code)
     if (status, code) == (503, "overloaded"):
         request.on_turned_away()
         return Retry(why, (field(problem, "retry_after_ms", 0) or 1000) / 1000 * random.uniform(0.5, 1.5))
     if status in (408, 503):  # after 500 or 504, the request may still take effect
         request.unanswered -= 1
-    return Failure(why)
+    return Unserved(why)
 
 
 def _host_and_port(server: str) -> str:

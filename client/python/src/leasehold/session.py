@@ -23,7 +23,6 @@ from .exchange import Request, Response, Retry
 from .holdings import Holdings
 from .interrupt import cancel_on_loss
 from .lease import CLOSED, INTERRUPTED, RELEASED, TICK, End, Grant, State, post
-from .queueing import Waiters
 from .renewer import Renewer
 from .tasks import Tasks, backoff, first_of, now
 from .transport import Transport
@@ -43,7 +42,6 @@ class Session:
         self.holdings = Holdings()
         self.grants = self.holdings.grants
         self.cluster = Cluster(config, transport, self.helpers, warn, self.holdings)
-        self.waiters = Waiters()
         self.closing = asyncio.Event()
         self.abandoned: dict[str, str] = {}  # the names of requests that may have a grant that nobody uses, by ID
         self.blocks: dict[Grant, int | None] = {}  # each block adds its thread; `start_release` removes it
