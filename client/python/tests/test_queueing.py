@@ -118,6 +118,15 @@ async def test_refused_check_passes(world: World, refusal: Any) -> None:
     assert not world.sent("/v1/status")
 
 
+@on_fake_clock
+async def test_proxy_that_blocks_lookups_does_not_hide_a_frozen_node(world: World) -> None:
+    world.handlers["/v1/requests"] = lambda _: asyncio.sleep(0, (403, "a proxy", PROXY))
+    await start_waiters(world)
+    world.handlers["/livez"] = silence
+    await asyncio.sleep(4)
+    assert world.sent("/v1/acquire")[0].closed_at is not None
+
+
 @pytest.mark.parametrize("failure", [problem(503, "overloaded"), problem(503, "no_leader"), Failure("broken")])
 @on_fake_clock
 async def test_doubted_copy_stays_open_while_the_new_one_is_retried(world: World, failure: Any) -> None:

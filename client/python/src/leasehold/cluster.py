@@ -179,12 +179,15 @@ class Cluster:
         del self._waiters[server]
 
     async def _check(self, server: str, subject: Waiter) -> None:
-        """Look one request up. Any response passes, unless it is from another cluster."""
+        """Look one request up. Any response from a node of the cluster passes."""
         begun, failure, term, missing = now(), None, 0.0, False
         limit = PROBE_TIMEOUT if self.link.identity.cluster else ATTEMPT_TIMEOUT  # it may have to wait for the vote
         try:
-            with suppress(Unserved):
-                response = await self._get(server, f"{subject.lookup}&consistency=stale", limit)
+            with suppress(Retry):
+                try:
+                    response = await self._get(server, f"{subject.lookup}&consistency=stale", limit)
+                except Unserved:  # a proxy may block lookups, and must not hide a frozen node
+                    response = await self._get(server, "/livez", limit)
                 if response.status == 200 and isinstance(response.body, list):
                     queued = any(field(known, "state", "") == "queued" for known in response.body)
                     term, missing = response.term, not queued and begun - subject.sent_at >= QUEUED_WITHIN
