@@ -31,7 +31,7 @@ import { asksFor, splitSlot } from "./slots.js";
 import { backoff, now, onAbort, Scope, sleep } from "./time.js";
 import { describe } from "./transport.js";
 import type { LeaseInfo } from "./types.js";
-import { Waiters } from "./wait.js";
+import { type Checker, waitInQueue } from "./wait.js";
 
 /**
  * The pauses before the lookups of an abandoned request. Together they outlast the 5 s for which a
@@ -50,12 +50,11 @@ const RECLAIMED = "this client has reclaimed it";
 export class Acquirer {
   /** The names of the requests that may have a grant that nobody uses, by request ID. */
   readonly #abandoned = new Map<string, string>();
+  readonly #checkers = new Map<string, Checker>();
   readonly #renewer: Renewer;
-  readonly #waiters: Waiters;
 
   constructor(private readonly session: Session) {
     this.#renewer = new Renewer(session);
-    this.#waiters = new Waiters(session);
   }
 
   async acquire(name: string, terms: Terms, signal: AbortSignal): Promise<HeldLease> {
@@ -127,7 +126,7 @@ export class Acquirer {
       try {
         return await (queueUntil === undefined
           ? this.session.cluster.call(call, api.acquire(body))
-          : this.#waiters.wait(call, body, queueUntil));
+          : waitInQueue(this.session, this.#checkers, call, body, queueUntil));
       } catch (error) {
         const refusal = refusalOf(error);
         if (!refusal || call.signal.aborted) throw error;

@@ -3,20 +3,24 @@
 //
 //   - A result or a refusal ends the other attempts. They may have taken effect, so the call learns
 //     how each of them has ended before it continues. Only a result ends a final renewal.
-//   - A copy is refused as "overloaded". The other attempts stay open, and no further copy follows
-//     a probe until the pause has passed.
+//   - A copy is refused as "overloaded". The other attempts stay open, because one of them may hold
+//     a position in the queue. No further copy follows a probe until the pause has passed.
+//   - A slow leader may be known under another address. A server that has redirected a copy gets
+//     no further copy until a probe names another leader.
 //   - Two attempts end at the same moment. A result counts before a refusal, so no grant is dropped.
 //   - An answer or a redirect comes after the end. Nothing more is sent.
 
 import type { Call } from "./call.js";
-import type { Finder } from "./finder.js";
+import type { Finder, Leader } from "./finder.js";
 import { addressOf } from "./resolver.js";
 import { now, Scope } from "./time.js";
 import { Failure } from "./transport.js";
 
 export const LATE_MS = 300;
 
-export type Attempt<T> = (server: string, signal: AbortSignal) => Promise<T>;
+/** Waits for a response that should come promptly, and looks for the leader while it is late. */
+export type Expect = <T>(response: Promise<T>) => Promise<T>;
+export type Attempt<T> = (server: string, signal: AbortSignal, expect: Expect) => Promise<T>;
 
 /**
  * Returns the result, or throws the refusal, or else the Failure of the last attempt to end. It adds
@@ -32,6 +36,8 @@ export async function pursue<T>(
   using scope = new Scope([call.signal], call.until);
   const open = new Map<string, Promise<void>>();
   const outcome: { result?: { value: T }; refusal?: unknown; failure?: unknown } = {};
+  /** The leader that a probe had named when each server got its copy. */
+  const copiedFor = new Map<string, string>();
   let pausedUntil = 0;
 
   function send(server: string, hop?: "redirected"): void {
@@ -41,7 +47,7 @@ export async function pursue<T>(
 
   async function visit(server: string, hop?: "redirected"): Promise<void> {
     try {
-      const value = await findLeaderWhileLate(server, attempt(server, scope.signal));
+      const value = await attempt(server, scope.signal, (response) => expect(server, response));
       outcome.result ??= { value };
     } catch (error) {
       if (error instanceof Failure) return fail(server, error, hop);
@@ -61,7 +67,8 @@ export async function pursue<T>(
     if (failure.mayHaveArrived && call.mayHaveArrived !== true) {
       call.mayHaveArrived = isForeign ? "outside" : finder.pin.doubt;
     }
-    if (failure.mayHaveArrived && !redirect) call.unanswered = true;
+    call.unanswered ||= failure.mayHaveArrived && !redirect;
+    if (!redirect) copiedFor.delete(server);
     if (scope.signal.aborted) return;
     if (pauseMs) {
       pausedUntil = now() + pauseMs;
@@ -70,12 +77,15 @@ export async function pursue<T>(
     if (redirect && !hop) send(redirect, "redirected");
   }
 
-  /** A wait is never late, and a final renewal already waits at every server. */
-  async function findLeaderWhileLate(server: string, response: Promise<T>): Promise<T> {
-    if (call.waits || call.renewal?.isFinal) return await response;
+  async function expect<R>(server: string, response: Promise<R>): Promise<R> {
+    if (call.renewal?.isFinal) return await response; // it already waits at every server
     using pending = new Scope([scope.signal], call.renewal?.repeatAt);
     const lateMs = Math.min(LATE_MS, ((call.renewal?.deadline ?? call.until) - now()) / 4);
-    const onAnswer = (leader: string) => now() >= pausedUntil && send(leader);
+    const onAnswer = ({ server: target, address }: Leader) => {
+      if (now() < pausedUntil || copiedFor.get(target) === address) return;
+      if (address) copiedFor.set(target, address);
+      send(target);
+    };
     finder.askWhileLate(server, lateMs, pending.signal, onAnswer).catch(() => undefined);
     return await response;
   }

@@ -4,12 +4,10 @@ export interface Call {
   /** The time at which to give up. */
   until: number;
   /** Is set when a failed write may have taken effect: to "outside" if not in the chosen cluster. */
-  mayHaveArrived?: boolean | "outside" | undefined;
+  mayHaveArrived?: boolean | "outside";
   /** Is like `mayHaveArrived`, but ignores redirects, which nearly always precede the queue. */
-  unanswered?: boolean | undefined;
-  /** Is set for an acquire that waits in the queue, and is therefore never late. */
-  waits?: boolean;
-  /** Is called before each attempt during an outage. */
+  unanswered?: boolean;
+  /** Is called after each round of failures during an outage. */
   onOutage?: ((error: unknown) => void) | undefined;
   /** Is set for a background renewal. The renewer repeats it, so the call makes only one round. */
   renewal?: { deadline: number; repeatAt: number; isFinal: boolean };

@@ -32,8 +32,6 @@ export interface Reply<T> extends Identity {
   value: T;
   /** The time just before the successful attempt was sent. */
   sentAt: number;
-  /** The Raft term in which the request was served. */
-  term: string;
 }
 
 export class Cluster {
@@ -60,7 +58,9 @@ export class Cluster {
   /** Is like `call`, for a request that must not queue behind other calls. */
   callNow<T>(call: Call, request: Request<T>): Promise<Reply<T>> {
     const timeoutMs = call.renewal ? Infinity : ATTEMPT_TIMEOUT_MS;
-    return this.retry(call, (server, signal) => this.exchange(server, request, signal, timeoutMs));
+    return this.retry(call, (server, signal, expect) =>
+      expect(this.exchange(server, request, signal, timeoutMs)),
+    );
   }
 
   /** Makes attempts at one server after the other, as long as they end with a Failure. */
@@ -81,9 +81,7 @@ export class Cluster {
       // would cost a waiter its position.
       const failed = new Set<string>();
       for (const server of this.finder.order) {
-        if (ended()) break;
-        if (now() >= reportAt) call.onOutage?.(this.#outage(call, [...failures.values()]));
-        if (this.pin.needsVote) break;
+        if (ended() || this.pin.needsVote) break;
         if (failed.has(server)) continue;
         const begun = now();
         try {
@@ -100,6 +98,9 @@ export class Cluster {
         if (now() - begun > REPORT_INTERVAL_MS) [round, reportAt] = [0, now() + REPORT_INTERVAL_MS];
       }
       if (call.renewal) break;
+      if (now() >= reportAt && !ended()) {
+        call.onOutage?.(this.#outage(call, [...failures.values()]));
+      }
       await waitFor(undefined, scope.signal, now() + pause);
     }
     call.signal.throwIfAborted();
@@ -118,8 +119,7 @@ export class Cluster {
     try {
       const { response, identity } = await this.open(server, request, scope.signal);
       const value = request.parse(await readJson(server, response));
-      const term = response.header("x-leasehold-term") ?? "";
-      if (value !== undefined) return { ...identity, value, sentAt, term };
+      if (value !== undefined) return { ...identity, value, sentAt };
       throw new Failure(server, "the response does not fit the request", true);
     } catch (error) {
       if (error instanceof Failure && !request.body) error.mayHaveArrived = false; // only a read

@@ -14,10 +14,17 @@ import type { Transport } from "./transport.js";
 const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 1000;
 
+export interface Leader {
+  /** The server to which a late request should go. */
+  server: string;
+  /** The address under which the cluster knows its leader, or "" if the status is withheld. */
+  address: string;
+}
+
 export class Finder {
   #order: readonly string[] = [];
   /** The late attempts that want the next answer. */
-  readonly #listeners = new Set<(leader: string) => void>();
+  readonly #listeners = new Set<(leader: Leader) => void>();
   #probedAt = -Infinity;
   #turn = 0;
 
@@ -52,7 +59,7 @@ export class Finder {
     server: string,
     lateMs: number,
     signal: AbortSignal,
-    onAnswer: (leader: string) => void,
+    onAnswer: (leader: Leader) => void,
   ): Promise<never> {
     const begun = now();
     await sleep(lateMs, signal);
@@ -80,18 +87,17 @@ export class Finder {
     this.#listeners.clear();
   }
 
-  /** Returns the server to which a late request should go. */
-  async #askWhoLeads(server: string): Promise<string | undefined> {
+  async #askWhoLeads(server: string): Promise<Leader | undefined> {
     const response = await this.pin.probe(server, "/v1/status");
     if (this.pin.isForeign(identityOf(response))) return undefined;
     const { role, leader } = fields(response.json);
-    // If the status is withheld, for example by a proxy, the request itself finds the leader.
-    if (role === "leader" || role === undefined) return server;
     const address = text(fields(leader).address);
+    // If the status is withheld, for example by a proxy, the request itself finds the leader.
+    if (role === "leader" || role === undefined) return { server, address };
     if (!address) return undefined;
     // An address that has never responded may be unreachable, as behind a load balancer. The
     // request then goes to the listed server, which serves it or redirects it.
     const known = [...this.order, ...this.transport.responders];
-    return known.find((each) => addressOf(each) === address) ?? server;
+    return { server: known.find((each) => addressOf(each) === address) ?? server, address };
   }
 }

@@ -13,11 +13,11 @@ import { readJson, redirectOf } from "./response.js";
 import { now, onAbort, Scope, waitFor } from "./time.js";
 import { Failure, type HttpResponse, type Transport } from "./transport.js";
 
-const PROBE_TIMEOUT_MS = 2000;
+export const PROBE_TIMEOUT_MS = 2000;
 /** How long a vote waits for the first lookups of the listed names. */
 const LOOKUP_WAIT_MS = 1000;
-/** How long the first vote waits for missing responses once a server has named its cluster. */
-const GRACE_MS = 1000;
+/** How long the first vote waits for further addresses once every listed name has voted. */
+const GRACE_MS = 500;
 export const RESTORED = "the cluster was restored from a backup";
 
 export interface Identity {
@@ -63,7 +63,6 @@ export class Pin {
     private readonly transport: Transport,
     private readonly resolver: Resolver,
     private readonly stopped: AbortSignal,
-    private readonly timeoutMs: number,
     /** Is called when the client moves to another life, before any response of that life is used. */
     private readonly onRestored: () => void,
   ) {}
@@ -147,35 +146,30 @@ export class Pin {
       now() + LOOKUP_WAIT_MS,
     );
     const { servers } = this.resolver;
-    const ranking = () =>
-      [...candidates.values()].sort((a, b) => b.servers.length - a.servers.length);
+    const unheard = new Set(servers.map((server) => new URL(server).origin));
     using vote = new Scope([this.stopped]);
-    let missing = servers.length;
     const ballots = servers.map(async (server) => {
       try {
         const identity = memberOf(server, await this.probe(server));
         if (this.isForeign(identity)) throw new Error(`${server}: belongs to another cluster`);
         const key = `${identity.cluster} ${identity.life}`;
-        const voters = candidates.get(key)?.servers ?? [];
-        candidates.set(key, { identity, servers: [...voters, server] });
+        const candidate = candidates.get(key) ?? { identity, servers: [] };
+        candidates.set(key, candidate);
+        if (candidate.servers.push(server) > servers.length / 2) vote.abort();
+        unheard.delete(new URL(server).origin);
+        // A move to another life ends all leases, so only the first vote is hurried.
+        if (unheard.size === 0 && !this.identity) vote.after(GRACE_MS, () => vote.abort());
       } catch (error) {
         problems.push((error as Error).message);
       }
-      const [first = 0, second = 0] = ranking().map((each) => each.servers.length);
-      missing--;
-      const lead = first - second - missing;
-      // Calls wait for the first vote, so it ends early, and earlier if at most a tie can follow.
-      const graceMs = Math.min(GRACE_MS, this.timeoutMs / 4) / (lead === 0 ? 4 : 1);
-      // A name that is still being looked up may stand for any number of servers.
-      const mayEndEarly = !this.identity && this.resolver.delays.length === 0;
-      if (lead > 0) vote.abort();
-      else if (first && mayEndEarly) vote.after(graceMs, () => vote.abort());
     });
     await waitFor(Promise.all(ballots), vote.signal);
     const hasGrown = this.resolver.servers.length > servers.length; // after a late lookup
     if (hasGrown) return await this.#decide();
 
-    const [first, second] = ranking();
+    const [first, second] = [...candidates.values()].sort(
+      (a, b) => b.servers.length - a.servers.length,
+    );
     if (!first) {
       this.problem = problems.join("; ");
     } else if (first.servers.length === second?.servers.length) {

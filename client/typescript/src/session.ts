@@ -43,7 +43,7 @@ export class Session {
     const resolver = new Resolver(config.servers);
     this.#transport = new Transport(config.key, config.ca, resolver);
     this.#onError = onError;
-    const pin = new Pin(this.#transport, resolver, this.stopped, config.timeoutMs, () => {
+    const pin = new Pin(this.#transport, resolver, this.stopped, () => {
       for (const lease of this.holdings.all()) lease.lose("restored", RESTORED);
     });
     const finder = new Finder(this.#transport, resolver, pin);

@@ -1,140 +1,173 @@
-// Waits in the queue of a lease. A copy is one HTTP request of a waiting acquire. The client sends
-// the next copy before the latest copy reaches maxRequestWaitMs, or when a lookup of the request
-// casts doubt on it. Closing the last connection gives up the position, so the copies overlap:
+// Waits in the queue of a lease. A copy is one HTTP request of a waiting acquire. The next copy is
+// sent before the latest reaches maxRequestWaitMs, or when a check raises a doubt about it. Closing
+// the last connection gives up the position, so the copies overlap:
 //
 //   older  ├──────────────────────────────┤ closed by the client
 //   latest                      ├─overlap─┼────────── …
 //
-// The races:
+// During the overlap, these races are possible:
 //
-//   - Several copies report the grant. The first report counts, and a lookup never does.
-//   - The latest copy fails. It is retried while the older copies keep the position.
-//   - An older copy fails, is refused or stays silent. Only the latest copy decides the call.
-//   - A lookup overtakes its copy or the grant. The next copy is then needless, but harmless.
-//   - A lookup fails. That proves nothing about any copy, so nothing is closed or sent again.
+//   - The lease is granted. The first copy that reports the grant counts, and a check never does.
+//   - The older copy fails or is refused. The latest copy takes over.
+//   - The latest copy or its check fails. The caller retries while the older copy stays open.
+//   - A check is late, and another server leads. The request then waits at both (see attempts.ts).
 
 import * as api from "./api.js";
-import { type Attempt, LATE_MS } from "./attempts.js";
+import { type Expect, LATE_MS } from "./attempts.js";
 import type { Call } from "./call.js";
 import { ATTEMPT_TIMEOUT_MS, type Reply } from "./cluster.js";
-import { Gate } from "./gate.js";
-import { addressOf } from "./resolver.js";
+import { identityOf, PROBE_TIMEOUT_MS } from "./pin.js";
+import { count } from "./response.js";
 import type { Session } from "./session.js";
-import { now, onAbort, Scope, sleep } from "./time.js";
+import { now, onAbort, Scope, sleep, waitFor } from "./time.js";
+import { describe, type HttpResponse } from "./transport.js";
 
 const OVERLAP_MS = 5000;
-const MAX_COPIES = 3;
-/** The interval and two timeouts fit into the 5 s for which a new leader keeps a position. */
-const LOOKUP_INTERVAL_MS = 2000;
-const MIN_LOOKUP_TIMEOUT_MS = 1000;
-/** The least time between two lookups of a client, however many requests wait. */
-const LOOKUP_SPACING_MS = 100;
+/** With the timeout of a probe, this is less than the 5 s for which a new leader keeps a position. */
+const INTERVAL_MS = 2000;
+const MIN_INTERVAL_MS = 100;
+/** How long a slow leader may take to queue a request. */
+const QUEUING_MS = 2000;
 
-interface Copy {
-  call: Call;
+interface Waiter {
   body: api.AcquireBody;
-  server: string;
+  /** The highest term that the checks have shown, or 0. */
+  term: number;
+  /** When the latest copy was sent. */
   sentAt: number;
-  sendNext(): void;
+  /** Is aborted if the latest copy may not be waiting at the leader. */
+  doubt: AbortController;
 }
 
-export class Waiters {
-  /** The latest copy of each waiting request, while that copy is open. */
-  readonly #copies = new Set<Copy>();
-  readonly #turns = new Gate(1);
-  #lookedUpAt = -Infinity;
-  /** The term and the round trip of the latest lookup that was served for the current waiters. */
-  #served: { term: string; tookMs: number } | undefined;
+/** Sends an acquire that waits until `waitUntil`, through any number of failovers. */
+export async function waitInQueue(
+  session: Session,
+  checkers: Map<string, Checker>,
+  call: Call,
+  body: api.AcquireBody,
+  waitUntil: number,
+): Promise<Reply<api.Grant>> {
+  const { cluster, maxRequestWaitMs: limit } = session;
+  const overlap = Math.min(OVERLAP_MS, limit / 2);
+  using copies = new Scope([call.signal]);
+  let olderGrant: Reply<api.Grant> | undefined;
+  const onOlderGrant = (reply: Reply<api.Grant>) => {
+    olderGrant = reply;
+    copies.abort();
+  };
 
-  constructor(private readonly session: Session) {}
-
-  /** Sends an acquire that waits until `waitUntil`, through any number of failovers. */
-  async wait(call: Call, body: api.AcquireBody, waitUntil: number): Promise<Reply<api.Grant>> {
-    const { cluster, maxRequestWaitMs: limit } = this.session;
-    const overlap = Math.min(OVERLAP_MS, limit / 2);
-    using whole = new Scope([call.signal]);
-    const scopes: Scope[] = []; // one for each copy and its retries, the oldest first
-    const keep = (count: number) => {
-      for (const scope of scopes.splice(0, scopes.length - count)) scope[Symbol.dispose]();
-    };
-    if (this.#copies.size === 0) this.#served = undefined;
-
-    return await new Promise((resolve) => {
-      const send = (earlier: Call, lookUpInMs: number) => {
-        const scope = new Scope([whole.signal]);
-        const own = { ...earlier, signal: scope.signal, waits: true };
-        scopes.push(scope);
-        keep(MAX_COPIES);
-        const attempt: Attempt<Reply<api.Grant>> = async (server, signal) => {
-          using latest = new Scope([signal]); // ends when this copy ends or the next is sent
-          const sendNext = () => {
-            latest.abort();
-            send({ ...own, mayHaveArrived: cluster.pin.doubt }, LOOKUP_INTERVAL_MS);
-          };
-          const left = Math.max(Math.ceil(waitUntil - now()), 1);
-          const waitMs = Math.min(left, limit);
-          latest.after(overlap, () => keep(1));
-          if (left > limit) latest.after(limit - overlap, sendNext);
-          const copy = { call: own, body, server, sentAt: now(), sendNext };
-          this.#monitor(copy, lookUpInMs, latest.signal).catch(() => undefined);
-          try {
-            const request = api.acquire({ ...body, wait_ms: waitMs });
-            return await cluster.exchange(server, request, signal, waitMs + ATTEMPT_TIMEOUT_MS);
-          } finally {
-            if (scope !== scopes.at(-1)) scope.abort(); // an older copy is not retried
-          }
-        };
-        const reply = cluster.retry(own, attempt);
-        reply.then(resolve, () => {
-          if (scope !== scopes.at(-1)) return;
-          [call.mayHaveArrived, call.unanswered] = [own.mayHaveArrived, own.unanswered];
-          resolve(reply); // with its error
-        });
-      };
-      send(call, LATE_MS);
+  return await cluster.retry(call, async (server, signal, expect) => {
+    using attempt = new Scope([signal]);
+    const waiter: Waiter = { body, term: 0, sentAt: now(), doubt: new AbortController() };
+    const checker =
+      checkers.get(server) ?? new Checker(session, server, () => checkers.delete(server));
+    checkers.set(server, checker);
+    checker.monitor(waiter, attempt.signal, expect).catch((error: unknown) => {
+      attempt.abort(new Error(`the health check failed (${describe(error)})`));
     });
-  }
 
-  /** Looks a request up at regular intervals. It rejects when the signal aborts. */
-  async #monitor(copy: Copy, firstPause: number, signal: AbortSignal): Promise<never> {
-    this.#copies.add(copy);
-    onAbort(signal, () => this.#copies.delete(copy));
-    for (let pause = firstPause; ; pause = LOOKUP_INTERVAL_MS) {
-      await sleep(pause, signal);
-      using _turn = await this.#turns.enter(signal, Infinity);
-      await sleep(this.#lookedUpAt + LOOKUP_SPACING_MS - now(), signal);
-      await this.#lookUp(copy, signal);
+    for (;;) {
+      const left = Math.max(Math.ceil(waitUntil - now()), 1);
+      const waitMs = Math.min(left, limit);
+      const request = api.acquire({ ...body, wait_ms: waitMs });
+      const copy = new Scope([copies.signal]);
+      const detach = onAbort(attempt.signal, () => copy.abort(attempt.signal.reason));
+      const reply = cluster
+        .exchange(server, request, copy.signal, waitMs + ATTEMPT_TIMEOUT_MS)
+        .finally(() => copy[Symbol.dispose]());
+      await waitFor(reply, waiter.doubt.signal, left > limit ? now() + limit - overlap : Infinity);
+      if (copy.signal.aborted) return olderGrant ?? (await reply);
+
+      detach();
+      copy.after(overlap, () => copy.abort());
+      reply.then(onOlderGrant, () => undefined);
+      call.mayHaveArrived = cluster.pin.doubt;
+      call.unanswered ||= waiter.doubt.signal.aborted;
+      waiter.sentAt = now();
+      waiter.doubt = new AbortController();
     }
+  });
+}
+
+/**
+ * A Checker checks the requests that wait at one server, because a paused server is as silent as a
+ * healthy queue. Behind a load balancer, a check may reach another node than the wait, so it looks
+ * up one of the requests. Any response passes. The node may lag, so its report only raises a doubt.
+ */
+export class Checker {
+  /** The waiters, in the order of their turns. */
+  readonly #waiters = new Set<Waiter>();
+  readonly #firstAt = now() + LATE_MS;
+  #latest: Promise<HttpResponse | undefined> | undefined;
+  /** The time until which waiters share the latest check. */
+  #sharedUntil = 0;
+
+  constructor(
+    private readonly session: Session,
+    private readonly server: string,
+    onIdle: () => void,
+  ) {
+    this.#giveTurns().then(onIdle, onIdle);
   }
 
-  /** Looks one request up, and sends again every request that may not be waiting at the leader. */
-  async #lookUp(own: Copy, signal: AbortSignal): Promise<void> {
-    const { cluster } = this.session;
-    const begun = (this.#lookedUpAt = now());
-    const previous = this.#served;
-    const onOutage = (error: unknown) => this.#copies.forEach(({ call }) => call.onOutage?.(error));
-    const call: Call = { signal, until: Infinity, mayHaveArrived: cluster.pin.doubt, onOutage };
-    const attempt = (server: string, signal: AbortSignal) => {
-      // Behind a load balancer, only a timeout leads to another node.
-      const patience = Math.max(MIN_LOOKUP_TIMEOUT_MS, now() - begun, 2 * (previous?.tookMs ?? 0));
-      const timeoutMs = Math.min(patience, ATTEMPT_TIMEOUT_MS);
-      return cluster.exchange(server, api.lookUp(own.body), signal, timeoutMs);
-    };
-    const reply = await cluster.retry(call, attempt).catch(() => signal.throwIfAborted());
-    if (reply) this.#served = { term: reply.term, tookMs: now() - reply.sentAt };
-
-    // The server that has served or refused the lookup is now the first in the order.
-    const leader = addressOf(cluster.finder.order[0] ?? own.server);
-    for (const copy of [...this.#copies].filter((each) => each.sentAt < (reply?.sentAt ?? begun))) {
-      // Without an earlier term, only a prompt lookup shows that there has been no election.
-      const isNewTerm = previous
-        ? reply?.term !== previous.term
-        : now() - copy.sentAt > 2 * LATE_MS;
-      const isMissing = copy === own && reply?.value.state !== "queued";
-      if (addressOf(copy.server) !== leader || (reply && (isNewTerm || isMissing))) {
-        copy.call.unanswered = true;
-        copy.sendNext();
+  /** Rejects when the server is silent or belongs to another cluster, or when the signal aborts. */
+  async monitor(waiter: Waiter, signal: AbortSignal, expect: Expect): Promise<never> {
+    this.#waiters.add(waiter);
+    onAbort(signal, () => this.#waiters.delete(waiter));
+    await sleep(LATE_MS, signal);
+    for (;;) {
+      const response = await expect(this.#check());
+      if (response && identityOf(response)) {
+        await this.session.cluster.pin.check(this.server, response, signal);
       }
+      await sleep(this.#untilNext(INTERVAL_MS), signal);
     }
+  }
+
+  /** Adds checks so that every waiter gets its turn. It ends when the last waiter has left. */
+  async #giveTurns(): Promise<void> {
+    await sleep(LATE_MS, this.session.stopped);
+    while (this.#waiters.size > 0) {
+      await this.#check().catch(() => undefined); // `monitor` shares a check that stays silent
+      const interval = Math.max(INTERVAL_MS / (this.#waiters.size || 1), MIN_INTERVAL_MS);
+      await sleep(this.#untilNext(interval), this.session.stopped);
+    }
+  }
+
+  /** All waiters check at the same moments, so that they share one request. */
+  #untilNext(interval: number): number {
+    return interval - ((now() - this.#firstAt) % interval);
+  }
+
+  async #check(): Promise<HttpResponse | undefined> {
+    const [waiter] = this.#waiters;
+    if (waiter && now() >= this.#sharedUntil) {
+      const nextAt = now() + this.#untilNext(MIN_INTERVAL_MS);
+      this.#sharedUntil = Infinity;
+      this.#latest = this.#lookUp(waiter).finally(() => (this.#sharedUntil = nextAt));
+    }
+    return await this.#latest;
+  }
+
+  async #lookUp(waiter: Waiter): Promise<HttpResponse | undefined> {
+    this.#waiters.delete(waiter);
+    this.#waiters.add(waiter);
+    const begun = now();
+    const lookup = api.lookUp(waiter.body);
+    const probe = this.session.cluster.pin.probe(this.server, `${lookup.path}&consistency=stale`);
+    const response = await probe.catch((error: unknown): undefined => {
+      // A timeout that fires much too late shows that this process was blocked, not the server.
+      if (now() - begun < PROBE_TIMEOUT_MS + 250) throw error;
+    });
+    const found = response?.status === 200 && lookup.parse(response.json);
+    if (!found) return response;
+
+    if (found.state !== "queued" && begun >= waiter.sentAt + QUEUING_MS) waiter.doubt.abort();
+    const term = count(Number(response.header("x-leasehold-term")));
+    for (const each of this.#waiters) {
+      if (each.term > 0 && term > each.term) each.doubt.abort();
+      each.term = Math.max(each.term, term);
+    }
+    return response;
   }
 }

@@ -43,8 +43,8 @@ export async function* watch(
     const query = new URLSearchParams(prefix ? { prefix } : {});
     if (cursor.index !== undefined) query.set("since", String(cursor.index));
     const path = `/v1/events?${query.toString()}`;
-    const stream = await session.cluster.retry(call, (server, attempt) =>
-      openStream(session, server, path, connection.signal, attempt),
+    const stream = await session.cluster.retry(call, (server, attempt, expect) =>
+      expect(openStream(session, server, path, connection.signal, attempt)),
     );
     if ((cursor.life ??= stream.life) !== stream.life) {
       throw new Compacted("compacted", RESTORED);

@@ -108,7 +108,8 @@ for (const count of [1, 200]) {
     const lookups = world.of("requests");
     assert.equal(world.sent.length, count + lookups.length);
     assert.equal(new Set(lookups.map(({ query }) => query.get("name"))).size, count);
-    assert.equal(lookups.length, count === 1 ? 11 : 207);
+    assert.equal(lookups.length, count === 1 ? 11 : 208);
+    assert.ok(lookups.every(({ query }) => query.get("consistency") === "stale"));
     assert.ok(world.sent.every(({ closedAt }) => closedAt === undefined));
   });
 
@@ -120,22 +121,14 @@ for (const count of [1, 200]) {
       await world.advance(2400);
       const older = world.sent.splice(0).filter(({ op }) => op === "acquire");
       world.leader = "c";
-      const frozen = inTurn(
-        "requests",
-        "silence",
-        servers === "balancer:1" ? "silence" : undefined,
-      );
       world.rule = queue((r) => {
         if (r.host === "a") return "silence";
-        if (r.op !== "requests") return undefined;
-        return (r.host === "balancer" ? frozen(r) : undefined) ?? queued(r, "2");
+        return r.op === "requests" ? queued(r, "2") : undefined;
       });
-      await world.advance(4500);
+      await world.advance(2500);
       assert.equal(requestIds(world.of("acquire")), count);
-      assert.ok(
-        older.every(({ closedAt }) => closedAt === undefined),
-        "the copies must overlap",
-      );
+      const overlaps = older.every(({ closedAt }) => closedAt === undefined);
+      assert.ok(overlaps || servers !== "balancer:1", "the copies must overlap");
       await world.advance(30_000);
       assert.equal(world.of("acquire").length, count);
       assert.equal(requestIds([...older, ...world.of("acquire")]), count);
@@ -145,40 +138,62 @@ for (const count of [1, 200]) {
 }
 
 for (const state of ["unknown", "granted", "ended"]) {
-  test(`a wait on a dead connection is sent again if its request is ${state}`, async (t) => {
+  test(`a wait at a dead connection or frozen follower is repeated if it is ${state}`, async (t) => {
     const world = new World(t, { servers: "balancer:1" });
     const body = state === "unknown" ? [] : [{ name: "job", holder: "me", state, token: 99 }];
     const first = inTurn("acquire", "silence");
     world.rule = (r) => (r.op === "requests" ? { body } : first(r));
     const lease = await world.settle(world.client.acquire("job", { waitMs: 60_000 }));
     assert.notEqual(lease.token, 99, "a grant must not come from a lookup");
-    assert.ok(world.now < 400, `the acquire took ${world.now} ms`);
+    assert.ok(world.now <= 2300, `the acquire took ${world.now} ms`);
     assert.equal(requestIds(world.of("acquire")), 1);
   });
 }
 
-for (const delayMs of [500, 1500]) {
-  test(`lookups that take ${delayMs} ms cost one more copy`, async (t) => {
-    const world = new World(t, { servers: "a:1" });
-    world.rule = queue((r) => (r.op === "requests" ? { ...queued(r), delayMs } : undefined));
-    startWaiters(world, 1);
+for (const delayMs of [500, 1900]) {
+  test(`a leader that takes ${delayMs} ms to queue and to respond gets no further copy`, async (t) => {
+    const world = new World(t);
+    world.rule = queue((r) => {
+      if (r.op !== "requests") return undefined;
+      return { ...queued(r), delayMs, ...(r.at < delayMs && { body: [] }) };
+    });
+    startWaiters(world, 3);
     await world.advance(60_000);
-    assert.equal(world.of("acquire").length, 2);
-    assert.ok(world.of("requests").every(({ at, closedAt }) => at < 5000 || !closedAt));
+    assert.equal(world.of("acquire").length, 3);
   });
 }
 
-test("a request that is never queued keeps at most three copies open", async (t) => {
+test("after a needless doubt, the older copy keeps the position and gets the grant", async (t) => {
+  const world = new World(t, { servers: "balancer:1" });
+  world.rule = (r) => {
+    if (r.op !== "acquire") return undefined;
+    if (r.at === 0) return { ...world.success(r), delayMs: 6000 };
+    return r.at < 3000 ? "refuse" : "silence";
+  };
+  await world.settle(world.client.acquire("job", { waitMs: 60_000 }));
+  assert.equal(world.now, 6000);
+  assert.notEqual(world.of("acquire").at(-1)?.closedAt, undefined);
+});
+
+test("a copy that is sent after a doubt follows a redirect", async (t) => {
+  const world = new World(t, { servers: "balancer:1" });
+  const redirect = { ...problem(307, "not_leader"), headers: { location: "http://a:1/" } };
+  world.rule = inTurn("acquire", "silence", redirect);
+  await world.settle(world.client.acquire("job", { waitMs: 60_000 }));
+  assert.deepEqual([world.of("acquire")[2]?.host, world.now], ["a", 2300]);
+});
+
+test("waits leave a silent server within 4 s", async (t) => {
   const world = new World(t);
-  world.rule = always("acquire", "silence");
-  startWaiters(world, 1);
-  await world.advance(20_000);
-  assert.equal(world.of("acquire").length, 11);
-  assert.equal(world.of("acquire").filter(({ closedAt }) => !closedAt).length, 3);
+  world.rule = queue();
+  const leases = ["x", "y"].map((name) => world.client.acquire(name, { waitMs: 60_000 }));
+  await world.advance(2400);
+  world.rule = ({ host }) => (host === "a" ? "silence" : undefined);
+  await world.settle(Promise.all(leases));
+  assert.ok(world.now <= 6400, `the waits left at ${world.now} ms`);
 });
 
 for (const [what, fate] of Object.entries({
-  "gets no response": "silence",
   "meets overload": problem(503, "overloaded"),
   "is refused": problem(403, "forbidden"),
   "is blocked by a proxy": { status: 403, headers: { "x-leasehold-cluster": undefined } },
@@ -202,9 +217,9 @@ test("a wait at a frozen cluster is reported, and its outcome is unknown", async
   const waits = ["x", "y"].map((name) => world.client.acquire(name, { waitMs: 20_000 }));
   await world.advance(1000);
   world.rule = () => "silence";
-  await world.advance(9000);
+  await world.advance(19_000);
   const reported = world.reports.map(({ message }) => message.split(":")[0]);
-  assert.deepEqual(reported, ["wait for x", "wait for y"]);
+  assert.deepEqual(new Set(reported), new Set(["wait for x", "wait for y"]));
   for (const result of await world.settle(Promise.allSettled(waits))) {
     assert.ok(result.status === "rejected" && result.reason instanceof OutcomeUnknown);
     assert.ok(!(result.reason instanceof Unavailable));

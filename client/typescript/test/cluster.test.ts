@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { OutcomeUnknown, Unavailable } from "../src/index.js";
-import { always, type Answer, type Fate, inTurn, problem, World } from "./fake.js";
+import { always, type Answer, inTurn, problem, World } from "./fake.js";
 
 const stranger = { headers: { "x-leasehold-cluster": "X" } };
 const unlisted = { ...problem(421, "other_cluster"), ...stranger };
@@ -22,26 +22,27 @@ test("the majority chooses the cluster without waiting for a silent node", async
   assert.equal(world.of("acquire")[1]?.headers["X-Leasehold-Cluster"], "C");
 });
 
-for (const [servers, timeoutMs, limit] of [
-  ["a:1,silent:1", 10_000, 250],
-  ["dead:1,silent:1,a:1", 10_000, 650],
-  ["a:1,silent:1,silent:2", 10_000, 1000],
-  ["a:1,silent:1,silent:2", 1000, 250],
-] as const) {
-  test(`a vote among ${servers} fits into a timeout of ${timeoutMs} ms`, async (t) => {
-    const world = new World(t, { servers, timeoutMs });
-    const fates: Record<string, Fate> = { dead: "refuse", silent: "silence" };
-    world.rule = (r) => fates[r.host] ?? { ...world.success(r), headers: {} };
+for (const count of [2, 3]) {
+  test(`a vote does not wait long for a name with ${count} addresses`, async (t) => {
+    const world = new World(t, { servers: "all:1", timeoutMs: 1000 });
+    world.lookUp = () => Promise.resolve(["192.0.2.1", "192.0.2.2", "192.0.2.3"].slice(0, count));
+    world.rule = (r) => (r.host === "192.0.2.1" ? { ...world.success(r), headers: {} } : "silence");
     await world.settle(world.client.acquire("job"));
-    assert.ok(world.now <= limit, `the acquire took ${world.now} ms`);
+    assert.equal(world.now, 500);
   });
 }
 
-test("a nearby node of another cluster does not outvote a distant majority", async (t) => {
-  const world = new World(t);
-  world.rule = (r) => (r.host === "a" ? unlisted : { ...world.success(r), delayMs: 800 });
-  assert.equal((await world.settle(world.client.acquire("job"))).clusterId, "C");
-});
+for (const servers of ["a:1,b:1", "a:1,b:1,c:1"]) {
+  test(`a nearby node of another cluster does not win a vote among ${servers}`, async (t) => {
+    const world = new World(t, { servers });
+    world.rule = (r) => ({
+      ...world.success(r),
+      ...(r.host === "a" ? stranger : { delayMs: 1500 }),
+    });
+    const lease = await world.settle(world.client.acquire("job").catch(() => undefined));
+    assert.equal(lease?.clusterId, servers === "a:1,b:1" ? undefined : "C");
+  });
+}
 
 test("a client on a slow link votes once", async (t) => {
   const world = new World(t, { servers: "first:1,second:1" });

@@ -162,6 +162,23 @@ test("a lease survives behind a load balancer whose probes reach a frozen node",
   lease.check();
 });
 
+test("a slow leader under an alias causes one copy for each server and leader", async (t) => {
+  const world = new World(t, { servers: "alias:1,b:1,c:1" });
+  await world.settle(world.client.acquire("one"));
+  world.rule = ({ host, op }) => {
+    if (op !== "acquire") return undefined;
+    if (host === "alias" || host === "a") return "silence";
+    if (host === world.leader) return undefined;
+    return { ...problem(307, "not_leader"), headers: { location: "http://a:1/" } };
+  };
+  const lease = world.client.acquire("two");
+  await world.advance(2000);
+  assert.equal(hosts(world.of("acquire")), "alias,alias,b,a,c");
+  world.leader = "b";
+  await world.settle(lease);
+  assert.ok(world.now < 3000, `the acquire took ${world.now} ms`);
+});
+
 for (const role of ["leader", "follower"]) {
   test(`a call leaves a silent proxy for another proxy, which reaches a ${role}`, async (t) => {
     const world = new World(t, { servers: "first:1,second:1" });
@@ -181,7 +198,7 @@ test("a waiter keeps its position if a copy of its request meets overload", asyn
   t.mock.method(Math, "random", () => 0.5);
   world.leader = "b";
   world.rule = (r) => {
-    if (r.host === "a") return { ...world.success(r), delayMs: 2300 };
+    if (r.host === "a") return { ...world.success(r), delayMs: r.op === "requests" ? 1900 : 2300 };
     return r.op === "acquire" ? overloaded : undefined;
   };
   await world.settle(world.client.acquire("job", { waitMs: 60_000, ttlMs: 60_000 }));
