@@ -154,7 +154,11 @@ export class Checker {
     this.#waiters.add(waiter);
     const begun = now();
     const lookup = api.lookUp(waiter.body);
-    const probe = this.session.cluster.pin.probe(this.server, `${lookup.path}&consistency=stale`);
+    const { pin } = this.session.cluster;
+    // A proxy that blocks lookups must not hide a frozen node.
+    const probe = pin
+      .probe(this.server, `${lookup.path}&consistency=stale`)
+      .then((response) => (identityOf(response) ? response : pin.probe(this.server)));
     const response = await probe.catch((error: unknown): undefined => {
       // A timeout that fires much too late shows that this process was blocked, not the server.
       if (now() - begun < PROBE_TIMEOUT_MS + 250) throw error;

@@ -211,6 +211,15 @@ for (const [what, fate] of Object.entries({
   });
 }
 
+test("a proxy that blocks lookups does not hide a frozen node", async (t) => {
+  const world = new World(t, { servers: "a:1" });
+  const blocked = { status: 403, headers: { "x-leasehold-cluster": undefined } };
+  world.rule = ({ op }) => (op === "requests" ? blocked : "silence");
+  startWaiters(world, 1);
+  await world.advance(3000);
+  assert.ok(world.of("acquire")[0]?.closedAt, "the wait is still open");
+});
+
 test("a wait at a frozen cluster is reported, and its outcome is unknown", async (t) => {
   const world = new World(t);
   world.rule = queue();
