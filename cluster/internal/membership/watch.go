@@ -29,7 +29,7 @@ func (m *Manager) listOldAddresses(id *disk.Identity) {
 	}
 }
 
-// watchedAddresses returns the addresses at which another life may run, except those of members.
+// watchedAddresses returns the addresses at which another life may run, except the addresses of members.
 func (m *Manager) watchedAddresses() (all []string) {
 	me := m.node.Identity()
 	if m.isSoleFounder() && !isTrial(me.Founders, me.ClusterID) { // Earlier versions did not save the addresses.

@@ -64,7 +64,7 @@ class Request:
         self.on_trouble: Callable[[str], None] = lambda why: None
         self.first_sent_at: float | None = None
         self.unanswered = 0  # attempts that were sent, and may have taken effect
-        self.early = 0  # those of them that were sent before the client had found its cluster
+        self.early = 0  # unanswered attempts that were sent before the client had found its cluster
         self._admitted = 0  # attempts that were sent, and may at least have reached a queue
 
     def on_send(self, early: bool) -> None:
