@@ -82,7 +82,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 		callCtx, endCall := context.WithCancel(context.WithoutCancel(ctx))
 		defer state.exchanges.Wait()
 		defer endCall()
-		r.waitState, state.call = state, callCtx
+		r.waitState, state.call, state.endCall = state, callCtx, endCall
 		r.waitBody = func(left time.Duration) []byte { // attempts may call this concurrently
 			again := a
 			again.WaitMillis = waitMillis(min(left, api.maxRequestWait))

@@ -44,7 +44,8 @@ import (
 //     whole exchange, so that connection cannot begin a new check and prolong the wait.
 //   - A health check raises a doubt; see waitcheck.go. The exchange fails, so that the call sends the
 //     request again. But its connections stay open for the overlap, because they may hold the position.
-//     Their responses are ignored. The call closes them when it ends, and waits for their goroutines.
+//     A grant on them ends all exchanges, and the current one returns it. Other responses are ignored.
+//     The call closes them when it ends, and waits for their goroutines.
 //   - The caller's context ends. Both connections are closed, and the exchange waits for their
 //     goroutines, so no request begins after the call has returned. A grant on either connection is
 //     withdrawn by its request ID; see [API.Withdraw].
@@ -72,8 +73,11 @@ type waitState struct {
 	leftInQueue atomic.Bool
 	// lateAt is when the request will be late, unless its server passes another health check.
 	lateAt atomic.Pointer[time.Time]
-	// call ends with the call, and exchanges counts the goroutines that the call must then wait for.
+	// granted is the success that an exchange has received, even if the call had left that exchange.
+	granted atomic.Pointer[outcome]
+	// call ends with the call or a grant, and exchanges counts the goroutines that the call must wait for.
 	call      context.Context
+	endCall   context.CancelFunc
 	exchanges sync.WaitGroup
 }
 
@@ -83,13 +87,23 @@ func waitMillis(wait time.Duration) int64 { return roundUp(min(wait, lease.MaxWa
 // exchangeWaiting wraps [API.exchange] for a request that joins the queue.
 func (api *API) exchangeWaiting(ctx context.Context, server, target string, r request) outcome {
 	begun := time.Now()
-	open, closeConns := context.WithCancelCause(r.waitState.call)
+	call, release := r.waitState.call, func() {}
+	if deadline, ok := ctx.Deadline(); ok { // A vote needs the deadline, but ctx must end first.
+		call, release = context.WithDeadline(call, deadline.Add(minProbePause))
+	}
+	open, closeConns := context.WithCancelCause(call)
 	checking, stopChecks := context.WithCancel(ctx)
 	result := make(chan outcome, 1)
 	r.waitState.exchanges.Go(func() {
+		defer release()
 		defer stopChecks()
 		send := func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) }
-		result <- exchangeOverlapping(open, r, api.maxRequestWait, send)
+		o := exchangeOverlapping(open, r, api.maxRequestWait, send)
+		if o.status == http.StatusOK && r.matches(&o.response) {
+			r.waitState.granted.Store(&o)
+			r.waitState.endCall()
+		}
+		result <- o
 	})
 	err := api.monitor(checking, server, r)
 	if err == errInDoubt {
@@ -98,6 +112,9 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 	}
 	closeConns(cmp.Or(err, context.Cause(ctx)))
 	o := <-result
+	if granted := r.waitState.granted.Load(); granted != nil {
+		return *granted
+	}
 	// A server that cannot queue a request responds with an error, and a silent server fails its
 	// health check. A request that stayed open for this long was therefore in the queue.
 	switch {

@@ -260,3 +260,63 @@ func TestClient_Waiter_ProxyBlocksLookups_StillLeavesAFrozenNode(t *testing.T) {
 		}
 	})
 }
+
+// The lookup shows the grant while its response is still in flight, so the client sends the request again.
+func TestClient_Waiter_SlowResponse_CountsAfterADoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		slow := func(r *http.Request) (*http.Response, error) {
+			resp, err := g.RoundTrip(r)
+			if r.URL.Path == "/v1/acquire" && !sleep(r.Context(), 2500*time.Millisecond) {
+				return nil, r.Context().Err()
+			}
+			return resp, err
+		}
+		api := network{"a:1": slow}.client(t, Config{Servers: []string{"a:1"}})
+		a := acquireA
+		a.WaitMillis = 60_000
+		if _, err := api.Acquire(within(t, 3*time.Second), a); err != nil || g.count("/v1/acquire") != 2 {
+			t.Errorf("Acquire returned %v after %d requests, want the grant of the first of 2", err, g.count("/v1/acquire"))
+		}
+	})
+}
+
+func TestClient_Waiter_NodeThatIsNotReady_RaisesNoDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, spent := counted(t, Config{}, func(r *http.Request) (*http.Response, error) {
+			switch {
+			case isWaitCheck(r):
+				return reply([]wire.Request{})
+			case r.URL.Path == "/readyz":
+				return reply(wire.Problem{Status: http.StatusServiceUnavailable, Code: "no_leader"})
+			}
+			return hang(r)
+		})
+		go c.Acquire(t.Context(), "x", AcquireOptions{Wait: Forever})
+		time.Sleep(time.Minute)
+		if got := spent.take(); got["/v1/acquire 1"] != 1 || got["/readyz 1"] == 0 {
+			t.Errorf("the client caused %v, want one acquire and checks of the readiness", got)
+		}
+	})
+}
+
+func TestAPI_StatusRequestsHang_VoteLeavesTheCallTime(t *testing.T) {
+	for _, wait := range []int64{0, 60_000} {
+		synctest.Test(t, func(t *testing.T) {
+			leader := leaderOf("c1", 1)
+			proxy := func(r *http.Request) (*http.Response, error) {
+				if r.URL.Path == "/v1/status" {
+					return hang(r)
+				}
+				return leader(r)
+			}
+			api := network{"a:1": proxy, "b:1": proxy}.client(t, Config{Servers: []string{"a:1", "b:1"}})
+			defer api.Close()
+			a := acquireA
+			a.WaitMillis = wait
+			if _, err := api.Acquire(within(t, 2*time.Second), a); err != nil {
+				t.Errorf("with a wait of %d ms, Acquire returned %v, want a grant", wait, err)
+			}
+		})
+	}
+}

@@ -118,7 +118,11 @@ func (api *API) runHealthCheck(shared context.Context, server string, r *request
 		return
 	}
 	check.term = o.term
-	if !slices.ContainsFunc(known, func(k wire.Request) bool { return k.State == "queued" }) {
+	if slices.ContainsFunc(known, func(k wire.Request) bool { return k.State == "queued" }) {
+		return
+	}
+	// A node that is cut off or is catching up may not know the request.
+	if api.exchange(ctx, server, server+"/readyz", get("/readyz", nil)).status != http.StatusServiceUnavailable {
 		check.missing = r
 	}
 }

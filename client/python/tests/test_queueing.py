@@ -96,6 +96,15 @@ async def test_term_of_a_lagging_node_raises_no_doubt(world: World) -> None:
     assert len(world.sent("/v1/acquire")) == 1
 
 
+@on_fake_clock
+async def test_node_that_is_not_ready_raises_no_doubt(world: World) -> None:
+    world.handlers["/v1/requests"] = lambda _: asyncio.sleep(0, (200, []))
+    world.handlers["/readyz"] = lambda _: asyncio.sleep(0, problem(503, "no_leader"))
+    await start_waiters(world)
+    await asyncio.sleep(30)
+    assert len(world.sent("/v1/acquire")) == len(open_copies(world)) == 1
+
+
 PROXY = {"X-Leasehold-Cluster": ""}
 
 

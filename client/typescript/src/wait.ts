@@ -166,7 +166,11 @@ export class Checker {
     const found = response?.status === 200 && lookup.parse(response.json);
     if (!found) return response;
 
-    if (found.state !== "queued" && begun >= waiter.sentAt + QUEUING_MS) waiter.doubt.abort();
+    if (found.state !== "queued" && begun >= waiter.sentAt + QUEUING_MS) {
+      // A node that is cut off or is catching up may not know the request.
+      const { doubt } = waiter;
+      if ((await pin.probe(this.server, "/readyz")).status !== 503) doubt.abort();
+    }
     const term = count(Number(response.header("x-leasehold-term")));
     for (const each of this.#waiters) {
       if (each.term > 0 && term > each.term) each.doubt.abort();

@@ -211,6 +211,16 @@ for (const [what, fate] of Object.entries({
   });
 }
 
+test("a node that is not ready raises no doubt", async (t) => {
+  const world = new World(t, { servers: "a:1" });
+  const fates = { acquire: "silence", readyz: problem(503, "no_leader") } as const;
+  world.rule = ({ op }) => fates[op as keyof typeof fates];
+  startWaiters(world, 1);
+  await world.advance(30_000);
+  assert.equal(world.of("acquire").length, 1);
+  assert.ok(world.of("readyz").length > 0);
+});
+
 test("a proxy that blocks lookups does not hide a frozen node", async (t) => {
   const world = new World(t, { servers: "a:1" });
   const blocked = { status: 403, headers: { "x-leasehold-cluster": undefined } };

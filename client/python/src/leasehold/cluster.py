@@ -191,6 +191,7 @@ class Cluster:
                 if response.status == 200 and isinstance(response.body, list):
                     queued = any(field(known, "state", "") == "queued" for known in response.body)
                     term, missing = response.term, not queued and begun - subject.sent_at >= QUEUED_WITHIN
+                    missing = missing and not await self.link.is_unready(server)
         except Failure as error:
             failure = Failure(f"the health check has failed: {error}")
         for waiter in self._waiters[server]:

@@ -232,6 +232,13 @@ class Link:
         self._start_vote()
         raise Failure("the node belongs to another life of the cluster")
 
+    async def is_unready(self, server: str) -> bool:
+        """Report whether a node is cut off or is catching up, so that its state may be outdated."""
+        url = URL(server, "/readyz")
+        async with time_limit(PROBE_TIMEOUT), self._transport.open(url, {}, None, lambda: None) as incoming:
+            await read_json(incoming)
+        return incoming.status == 503
+
     async def _identify(self, server: str, limit: float) -> Identity:
         url = URL(server, "/livez")
         async with time_limit(limit), self._transport.open(url, {}, None, lambda: None) as incoming:
