@@ -14,11 +14,12 @@ import (
 
 // operations returns the operations that the request contains: usually one, or one for each part of
 // a batch or renew-many. It returns none for requests that the history does not record, such as
-// lists and watches.
+// lists, watches and the stale lookups with which the client checks a wait.
 func (x *exchange) operations() ([]history.Operation, error) {
 	one := func(op history.Operation, err error) ([]history.Operation, error) {
 		return []history.Operation{op}, err
 	}
+	isStale := strings.Contains(x.query, "consistency=stale")
 	switch {
 	case x.path == "/v1/acquire":
 		var a wire.AcquireRequest
@@ -51,11 +52,11 @@ func (x *exchange) operations() ([]history.Operation, error) {
 		return one(history.Operation{Kind: history.Revoke, Name: a.Name, Token: a.Token, Reason: a.Reason}, err)
 	case strings.HasPrefix(x.path, "/v1/leases/"):
 		kind := history.Get
-		if strings.Contains(x.query, "consistency=stale") {
+		if isStale {
 			kind = history.StaleGet
 		}
 		return one(history.Operation{Kind: kind, Name: strings.TrimPrefix(x.path, "/v1/leases/")}, nil)
-	case strings.HasPrefix(x.path, "/v1/requests/"):
+	case strings.HasPrefix(x.path, "/v1/requests/") && !isStale:
 		query, err := url.ParseQuery(x.query)
 		return one(history.Operation{Kind: history.Lookup, Name: query.Get("name"), RequestID: strings.TrimPrefix(x.path, "/v1/requests/")}, err)
 	case strings.HasPrefix(x.path, "/v1/registers/") && x.method == http.MethodPut:
