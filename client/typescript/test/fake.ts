@@ -122,7 +122,7 @@ export class World {
       const url = new URL(request.path, server);
       const sent: Sent = {
         host: server.split("#")[1] ?? url.hostname,
-        op: url.pathname.split("/")[2] ?? "livez",
+        op: url.pathname.split("/")[2] ?? url.pathname.slice(1),
         query: url.searchParams,
         body: fields(request.body),
         headers: request.headers ?? {},
