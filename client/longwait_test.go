@@ -320,3 +320,22 @@ func TestAPI_StatusRequestsHang_VoteLeavesTheCallTime(t *testing.T) {
 		})
 	}
 }
+
+func TestClient_Waiter_NodesBehindAGatewayAreSilent_KeepsItsConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		c, spent := counted(t, Config{}, func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path != "/livez" && (!isWaitCheck(r) || time.Since(begun) > time.Second) {
+				return hang(r)
+			}
+			resp, err := reply(stillQueued)
+			resp.Header = http.Header{gatewayHeader: {"true"}}
+			return resp, err
+		})
+		go c.Acquire(t.Context(), "x", AcquireOptions{Wait: Forever})
+		time.Sleep(time.Minute)
+		if got := spent.take(); got["/v1/acquire 1"] != 1 {
+			t.Errorf("the client caused %v, want one acquire", got)
+		}
+	})
+}

@@ -191,6 +191,7 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 
 // link is what all calls know about one server. The API's mutex guards it.
 type link struct {
+	isGateway bool         // the latest response came from a gateway
 	responses int          // number of responses so far
 	idle      int          // estimated number of idle connections
 	probing   bool         // a probe is in flight
@@ -230,6 +231,7 @@ func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Cli
 		api.mu.Lock()
 		defer api.mu.Unlock()
 		if res.status != 0 {
+			l.isGateway = res.gateway
 			l.responses++
 			l.idle++
 		}

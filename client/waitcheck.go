@@ -97,19 +97,23 @@ func (api *API) joinHealthCheck(server string, since time.Time) *healthCheck {
 		l.waiters = append(l.waiters[1:], r)
 		pause := max(healthInterval/time.Duration(len(l.waiters)), minProbePause)
 		l.health = &healthCheck{begun: time.Now(), next: time.Now().Add(pause), done: make(chan struct{})}
-		go api.runHealthCheck(api.shared, server, r, l.health)
+		go api.runHealthCheck(api.shared, server, r, l.health, l.isGateway)
 	}
 	return l.health
 }
 
 // runHealthCheck looks up a waiting request. Any response passes, unless it comes from another cluster.
-func (api *API) runHealthCheck(shared context.Context, server string, r *request, check *healthCheck) {
+func (api *API) runHealthCheck(shared context.Context, server string, r *request, check *healthCheck, isGateway bool) {
 	defer close(check.done)
 	ctx, cancel := context.WithTimeout(shared, healthTimeout)
 	defer cancel()
 	lookup := lookupRequest(r.requestID, r.name, url.Values{"consistency": {string(Stale)}})
 	o := api.exchange(ctx, server, server+lookup.path, lookup)
-	if o.err == nil && o.status != http.StatusOK && o.origin.cluster == "" { // a proxy may block lookups
+	// A proxy may block lookups, and a gateway keeps a wait while its nodes are silent.
+	isBlocked := o.err == nil && o.status != http.StatusOK && o.origin.cluster == ""
+	if isBlocked || o.err != nil && isGateway {
+		ctx, cancel := context.WithTimeout(shared, healthTimeout)
+		defer cancel()
 		o = api.exchange(ctx, server, server+"/livez", get("/livez", nil))
 	}
 	check.passed = o.err == nil || shared.Err() != nil // Close does not end a wait

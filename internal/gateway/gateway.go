@@ -39,10 +39,6 @@ const (
 	maxBody        = 64 << 10
 )
 
-// waitCheckTimeout limits a stale lookup, with which clients check a wait. A client that gets no response
-// within 2 s closes its wait, and would lose the position that the gateway keeps while the nodes are silent.
-const waitCheckTimeout = time.Second
-
 // gatewayHeader marks every response, so that clients know that they can reach the members only
 // through /nodes/ID.
 const gatewayHeader = "X-Leasehold-Gateway"
@@ -181,11 +177,6 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 		return err
 	}
 	defer stop()
-	if strings.HasPrefix(path, "/v1/requests/") && r.URL.Query().Get("consistency") == "stale" {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, waitCheckTimeout)
-		defer cancel()
-	}
 	proxy := &httputil.ReverseProxy{
 		Rewrite:      func(p *httputil.ProxyRequest) { rewrite(p.Out, target, body) },
 		Transport:    send,

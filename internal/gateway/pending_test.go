@@ -166,18 +166,3 @@ func TestPending_DownloadFromAReplacedNodeContinuesWhileItArrives(t *testing.T) 
 		}
 	})
 }
-
-// A client closes its wait if its check gets no response within 2 s.
-func TestGateway_NodesAreSilent_RespondsToTheCheckOfAWait(t *testing.T) {
-	inWorld(t, options{}, func(w *world) {
-		const check = "GET /v1/requests/r1?name=job&consistency=stale"
-		w.expect(200, "[]", check, "")
-		for _, id := range w.Running() {
-			w.Net.Cut(clustertest.AddressOf(id), gatewayAddress)
-		}
-		began := time.Now()
-		if got := w.send(w.t.Context(), check, ""); got.status < 500 || time.Since(began) >= 2*time.Second {
-			w.t.Errorf("the check got the status %d after %v, want an error within 2s", got.status, time.Since(began))
-		}
-	})
-}

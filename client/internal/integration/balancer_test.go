@@ -3,6 +3,7 @@ package integration
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -18,6 +19,9 @@ import (
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
 )
+
+// frozenNode is a target of the balancer that accepts requests and never responds.
+const frozenNode = "frozen"
 
 // standbys is one client that waits for the lease "l" several times, through a TCP load balancer.
 type standbys struct {
@@ -60,6 +64,12 @@ func (s *standbys) start(count int, discovery bool) {
 			s.mu.Lock()
 			address, s.targets = clustertest.AddressOf(s.targets[0]), append(s.targets[1:], s.targets[0])
 			s.mu.Unlock()
+		}
+		if address == clustertest.AddressOf(frozenNode) {
+			conn, node := net.Pipe()
+			go io.Copy(io.Discard, node)
+			s.t.Cleanup(func() { conn.Close() })
+			return conn, nil
 		}
 		conn, err := s.cluster.Net.Host(s.sourceAddress()).Dial(ctx, address)
 		if err == nil {
@@ -153,8 +163,7 @@ func TestWaiters_BehindABalancer_CostNoLogEntries(t *testing.T) {
 func TestWaiter_SentToAFrozenFollower_ReachesTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStandbys(t, false)
-		frozen := s.targets[0]
-		s.cluster.Net.Cut(clustertest.AddressOf(frozen), s.sourceAddress())
+		s.targets[0] = frozenNode
 		s.start(1, false)
 		s.mustTakeOver(5 * time.Second)
 	})
@@ -164,9 +173,10 @@ func TestWaiter_WhoseConnectionFallsSilent_LearnsOfItsGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStandbys(t, true)
 		s.start(1, true)
+		waitsFrom := s.sourceAddress()
+		s.source.Add(1) // The connection of the checks keeps working.
 		time.Sleep(10 * time.Second)
-		s.cluster.Net.Isolate(s.sourceAddress())
-		s.source.Add(1)
+		s.cluster.Net.Isolate(waitsFrom)
 		s.mustTakeOver(5 * time.Second)
 	})
 }

@@ -105,6 +105,15 @@ async def test_node_that_is_not_ready_raises_no_doubt(world: World) -> None:
     assert len(world.sent("/v1/acquire")) == len(open_copies(world)) == 1
 
 
+@on_fake_clock
+async def test_wait_at_a_gateway_stays_open_while_the_nodes_are_silent(world: World) -> None:
+    world.handlers["/v1/requests"] = lambda _: asyncio.sleep(0, (200, [], {"X-Leasehold-Gateway": "true"}))
+    await start_waiters(world)
+    world.handlers["/v1/requests"] = silence
+    await asyncio.sleep(30)
+    assert len(world.sent("/v1/acquire")) == len(open_copies(world)) == 1
+
+
 PROXY = {"X-Leasehold-Cluster": ""}
 
 

@@ -101,6 +101,7 @@ export class Checker {
   #latest: Promise<HttpResponse | undefined> | undefined;
   /** The time until which waiters share the latest check. */
   #sharedUntil = 0;
+  #isGateway = false;
 
   constructor(
     private readonly session: Session,
@@ -155,14 +156,19 @@ export class Checker {
     const begun = now();
     const lookup = api.lookUp(waiter.body);
     const { pin } = this.session.cluster;
-    // A proxy that blocks lookups must not hide a frozen node.
-    const probe = pin
-      .probe(this.server, `${lookup.path}&consistency=stale`)
-      .then((response) => (identityOf(response) ? response : pin.probe(this.server)));
+    // A proxy may block lookups, and a gateway keeps a wait while its nodes are silent.
+    const probe = pin.probe(this.server, `${lookup.path}&consistency=stale`).then(
+      (response) => (identityOf(response) ? response : pin.probe(this.server)),
+      (error: unknown) => {
+        if (!this.#isGateway) throw error;
+        return pin.probe(this.server);
+      },
+    );
     const response = await probe.catch((error: unknown): undefined => {
       // A timeout that fires much too late shows that this process was blocked, not the server.
-      if (now() - begun < PROBE_TIMEOUT_MS + 250) throw error;
+      if (now() - begun < (this.#isGateway ? 2 : 1) * PROBE_TIMEOUT_MS + 250) throw error;
     });
+    this.#isGateway ||= response?.header("x-leasehold-gateway") === "true";
     const found = response?.status === 200 && lookup.parse(response.json);
     if (!found) return response;
 

@@ -221,6 +221,16 @@ test("a node that is not ready raises no doubt", async (t) => {
   assert.ok(world.of("readyz").length > 0);
 });
 
+test("a wait at a gateway stays open while the nodes are silent", async (t) => {
+  const world = new World(t, { servers: "a:1" });
+  world.rule = queue(always("requests", { body: [], headers: { "x-leasehold-gateway": "true" } }));
+  startWaiters(world, 1);
+  await world.advance(1000);
+  world.rule = queue(always("requests", "silence"));
+  await world.advance(30_000);
+  assert.equal(world.of("acquire").length, 1);
+});
+
 test("a proxy that blocks lookups does not hide a frozen node", async (t) => {
   const world = new World(t, { servers: "a:1" });
   const blocked = { status: 403, headers: { "x-leasehold-cluster": undefined } };

@@ -186,7 +186,10 @@ class Cluster:
             with suppress(Retry):
                 try:
                     response = await self._get(server, f"{subject.lookup}&consistency=stale", limit)
-                except Unserved:  # a proxy may block lookups, and must not hide a frozen node
+                except Failure as error:
+                    # A proxy may block lookups, and a gateway keeps a wait while its nodes are silent.
+                    if not isinstance(error, Unserved) and server not in self.link.gateways:
+                        raise
                     response = await self._get(server, "/livez", limit)
                 if response.status == 200 and isinstance(response.body, list):
                     queued = any(field(known, "state", "") == "queued" for known in response.body)

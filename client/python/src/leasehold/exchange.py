@@ -122,6 +122,7 @@ class Link:
     def __init__(self, config: Config, transport: Transport, tasks: Tasks, on_restore: Callable[[], None]) -> None:
         self.identity = Identity("", "")  # empty until a cluster is pinned
         self.foreign: set[str] = set()  # servers that were last seen in another cluster or life
+        self.gateways: set[str] = set()  # servers that have responded as a gateway
         self.heard_at: dict[str, float] = {}  # when each server last responded
         self.resolver = transport.resolver
         self._config = config
@@ -189,6 +190,8 @@ class Link:
         early = not self.has_found_cluster()
         async with self._transport.open(url, headers, body, lambda: request.on_send(early)) as incoming:
             self.heard_at[server] = now()
+            if "x-leasehold-gateway" in incoming.headers:
+                self.gateways.add(server)
             await self._check_origin(server, request, incoming, lists_servers="X-Leasehold-Servers" in headers)
             request.early -= early  # the cluster itself has responded
             if incoming.status >= 500 or incoming.status == 408:
