@@ -55,11 +55,18 @@ export class App {
   /** @type {{text: string, bad: boolean, until: number} | null} */
   toast = null;
 
+  /** @type {(() => import('./view/dom.mjs').Child) | null} Draws a further button in "Your commands". */
+  transcriptButton = null;
+
   /** Counts the calls of redraw, so that a view can tell whether a cached part is outdated. */
   revision = 0;
+  onredraw = () => {};
 
   /** The selector of the element that receives the focus after the next frame. */
   pendingFocus = '';
+
+  /** When the user last moved the pointer or pressed a key. */
+  attendedAt = performance.now();
 
   /** Starts the background work. */
   start() {
@@ -76,6 +83,7 @@ export class App {
   /** Requests a frame as soon as possible. Without that, a view is drawn at its own interval. */
   redraw() {
     this.revision++;
+    this.onredraw();
   }
 
   /** @param {string} selector */

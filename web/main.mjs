@@ -1,6 +1,7 @@
 // Starts the web UI, and draws a frame whenever one is due.
 
 import { App } from './app.mjs';
+import { host } from './model/host.mjs';
 import { parseRoute } from './model/route.mjs';
 import { ClusterView } from './view/cluster/view.mjs';
 import { iconButton } from './view/controls.mjs';
@@ -28,8 +29,10 @@ import { LeasesView } from './view/leases/view.mjs';
 const [designWidth, designHeight] = [1440, 900];
 const minZoom = 0.62;
 const headerHeight = 56;
+// A frame is requested this many milliseconds before it is due, because the browser waits for the display.
+const frameLead = 10;
 
-const app = new App();
+export const app = new App();
 const root = /** @type {HTMLElement} */ (document.getElementById('app'));
 
 /** @type {Partial<Record<ViewName, View>>} */
@@ -46,12 +49,15 @@ function resize() {
   // The real height of the notices depends on the zoom through line wrapping, so using it could oscillate.
   const noticeCount = root.querySelectorAll('.notices p').length;
   const noticesHeight = noticeCount && 17 + 19 * noticeCount;
-  const zoom = narrow ? 1 : Math.max(minZoom, Math.min(innerWidth / designWidth, innerHeight / (designHeight + noticesHeight)));
-  const width = Math.floor(Math.max(320, Math.min(document.documentElement.clientWidth / zoom, 1920))) - (narrow ? 24 : 32);
-  const height = Math.floor(Math.max(innerHeight / zoom - noticesHeight, designHeight)) - headerHeight - 24;
-  app.layout = { narrow, width, height };
   document.body.classList.toggle('narrow-layout', narrow);
-  document.body.style.zoom = String(zoom);
+  // The playground reserves room for its own parts as padding.
+  const { paddingTop, paddingRight, paddingBottom } = getComputedStyle(document.body);
+  const [otherWidth, otherHeight] = [parseFloat(paddingRight), noticesHeight + parseFloat(paddingTop) + parseFloat(paddingBottom)];
+  const zoom = narrow ? 1 : Math.max(minZoom, Math.min(innerWidth / (designWidth + otherWidth), innerHeight / (designHeight + otherHeight)));
+  const width = Math.floor(Math.max(320, Math.min(document.documentElement.clientWidth / zoom - otherWidth, 1920))) - (narrow ? 24 : 32);
+  const height = Math.floor(Math.max(innerHeight / zoom - otherHeight, designHeight)) - headerHeight - 24;
+  app.layout = { narrow, width, height };
+  document.body.style.setProperty('--zoom', String(zoom));
   document.body.style.setProperty('--width', `${width}px`);
   document.body.style.setProperty('--height', `${height}px`);
   app.redraw();
@@ -81,19 +87,28 @@ function draw() {
   app.pendingFocus = '';
 }
 
-let drawnRevision = -1;
+// Either a frame has been requested, or the timer runs. Even a frame that draws nothing would cost processor time.
+let [isRequested, timer] = [false, 0];
+
+function requestFrame() {
+  if (!isRequested) requestAnimationFrame(frame);
+  isRequested = true;
+  clearTimeout(timer);
+}
 
 function frame() {
-  requestAnimationFrame(frame);
-  const interval = views[app.route.view]?.interval ?? 250;
-  if (drawnRevision === app.revision && performance.now() - app.now < interval) return;
-  drawnRevision = app.revision;
-  draw();
+  isRequested = false;
+  try {
+    draw();
+  } finally {
+    const due = app.now + (views[app.route.view]?.interval ?? 250);
+    if (!isRequested) timer = setTimeout(requestFrame, due - frameLead - performance.now());
+  }
 }
 
 /** @param {KeyboardEvent} event */
 function onKey(event) {
-  const inForm = event.target instanceof Element && event.target.closest('input, select, dialog');
+  const inForm = event.target instanceof Element && event.target.closest('input, textarea, select, dialog');
   if (inForm || event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey) return;
   if (event.key === '?') {
     app.navigate('reference');
@@ -111,6 +126,7 @@ restoreTheme();
 new ResizeObserver(resize).observe(document.documentElement);
 addEventListener('resize', resize);
 addEventListener('keydown', onKey);
+for (const type of ['pointermove', 'pointerdown', 'keydown']) addEventListener(type, () => { app.attendedAt = performance.now(); });
 addEventListener('hashchange', () => {
   app.route = parseRoute(location.hash);
   app.redraw();
@@ -118,8 +134,8 @@ addEventListener('hashchange', () => {
 interactions.addEventListener('change', () => app.redraw());
 setTimeout(() => {
   startMeasuring();
+  app.onredraw = requestFrame;
   resize();
-  requestAnimationFrame(frame);
 });
-// In a frame, another site could trick the user into clicking.
-if (window.top === window) app.start();
+// In a frame, another site could trick the user into clicking. In the playground, a click cannot harm anything.
+if (window.top === window || host.isPlayground) app.start();

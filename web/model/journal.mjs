@@ -1,5 +1,6 @@
 // Merges the committed events with the milestones of the nodes, and puts both into words.
 
+import { host } from './host.mjs';
 import { duration, list } from './words.mjs';
 
 /** @import { Received } from './events.mjs' */
@@ -178,9 +179,10 @@ function describeMilestone(milestone) {
  * @returns {Description}
  */
 function describeOutage({ t, node, state, commanded, wasLeader }) {
+  const withSignal = (/** @type {string} */ name) => (host.isPlayground ? '' : ` with ${name}`);
   const [title, what] = {
-    crashed: ['Crashed', commanded ? 'was killed with SIGKILL' : 'is no longer running'],
-    paused: ['Paused', commanded ? 'was paused with SIGSTOP' : 'is paused'],
+    crashed: ['Crashed', commanded ? `was killed${withSignal('SIGKILL')}` : 'is no longer running'],
+    paused: ['Paused', commanded ? `was paused${withSignal('SIGSTOP')}` : 'is paused'],
     stopped: ['Stopped', 'was stopped'],
     unreachable: ['Unreachable', 'stopped responding to the web UI'],
   }[state];

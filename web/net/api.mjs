@@ -1,6 +1,8 @@
 // Sends requests to the nodes. The web UI talks to every member, directly or through a gateway, so it
 // keeps working when any node goes down.
 
+import { storage } from './storage.mjs';
+
 /** @import { History } from '../model/history.mjs' */
 /** @import { Problem } from '../model/wire.mjs' */
 
@@ -102,10 +104,10 @@ export class Api {
     this.onLocked = onLocked;
   }
 
-  get key() { return sessionStorage.getItem(keyName) ?? ''; }
+  get key() { return storage('sessionStorage').getItem(keyName) ?? ''; }
 
   set key(key) {
-    sessionStorage.setItem(keyName, key);
+    storage('sessionStorage').setItem(keyName, key);
     this.locked = false;
   }
 

@@ -1,6 +1,7 @@
 // Makes the shell commands that the web UI shows. They fit the way in which the cluster was started, and they
 // name each node by the address at which the browser reaches it.
 
+import { host } from '../model/host.mjs';
 import { faultDuration } from './faults.mjs';
 
 /** @import { Fault } from '../model/wire.mjs' */
@@ -31,13 +32,14 @@ const quote = (word) => (/^[\w.,:/%@=+-]+$/.test(word) ? word : `'${word.replace
  * @param {string} id
  */
 function addressOf(api, id) {
+  if (host.isPlayground) return api.history.nodes.get(id)?.address ?? '';
   const { protocol, hostname, port, pathname } = URL.parse(api.urlOf(id)) ?? location;
   const path = pathname.replace(/\/$/, '');
   return protocol === 'https:' ? `https://${hostname}:${port || 443}${path}` : `${hostname}:${port || 80}${path}`;
 }
 
 /** The flag --server accepts no path prefix, so only curl can use a proxy that adds one. */
-const hasPathPrefix = () => new URL('.', location.href).pathname !== '/';
+const hasPathPrefix = () => !host.isPlayground && new URL('.', location.href).pathname !== '/';
 
 /**
  * Returns a request for one node. The JSON has only printable ASCII and no apostrophe, so a user's text stays
@@ -45,12 +47,13 @@ const hasPathPrefix = () => new URL('.', location.href).pathname !== '/';
  * @param {Api} api
  * @param {string} id
  * @param {string} path
- * @param {{method?: string, body?: object}} options
+ * @param {{method?: string, body?: object | string, follows?: boolean}} options A body that is a string must be valid JSON.
  */
-export function curl(api, id, path, { method, body } = {}) {
+export function curl(api, id, path, { method, body, follows } = {}) {
   const escape = (/** @type {string} */ character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  const data = body ? ` -d '${JSON.stringify(body).replace(/'|[^ -~]/g, escape)}'` : '';
-  return `curl -sS ${method ? `-X ${method} ` : ''}${quote(addressOf(api, id) + path)}${data}`;
+  const json = typeof body === 'string' ? body.replace(/[\t\r\n]/g, ' ') : JSON.stringify(body);
+  const data = body ? ` -d '${json.replace(/'|[^ -~]/g, escape)}'` : '';
+  return `curl -sS${follows ? 'L' : ''} ${method ? `-X ${method} ` : ''}${quote(addressOf(api, id) + path)}${data}`;
 }
 
 /**

@@ -16,9 +16,10 @@ export const faultDuration = (api, id) => (api.history.nodes.get(id)?.status?.ma
  * @param {Api} api
  * @param {string} id
  * @param {string[]} [peers]
+ * @param {number} [ms]
  * @returns {Promise<Result<Fault>>}
  */
-export const cut = (api, id, peers) => api.request(id, '/v1/faults', { body: { fault: 'cut', peers, duration_ms: faultDuration(api, id) } });
+export const cut = (api, id, peers, ms = faultDuration(api, id)) => api.request(id, '/v1/faults', { body: { fault: 'cut', peers, duration_ms: ms } });
 
 /**
  * Heals faults, and returns the first failure, if there is one.

@@ -6,6 +6,7 @@
 
 import { redirected } from './api.mjs';
 import { clusterCommand, curl, healCommand } from './commands.mjs';
+import { storage } from './storage.mjs';
 
 /** @import { Cluster } from '../model/cluster.mjs' */
 /** @import { FaultSpan } from '../model/history.mjs' */
@@ -21,7 +22,7 @@ export class Transcript {
   inFlight = 0;
 
   /** @type {{life: string, changedAt: number, entries: {text: string}[]}} */
-  #state = JSON.parse(sessionStorage.getItem(storageName) ?? 'null') ?? { life: '', changedAt: 0, entries: [] };
+  #state = JSON.parse(storage('sessionStorage').getItem(storageName) ?? 'null') ?? { life: '', changedAt: 0, entries: [] };
 
   /**
    * @param {Api} api
@@ -84,8 +85,16 @@ export class Transcript {
    * @param {Promise<R>} response
    */
   async addRequest(id, route, body, response) {
-    if (!id || !this.api.canReach(id)) return response;
-    const command = curl(this.api, id, `/v1/${route}`, { body });
+    return id && this.api.canReach(id) ? this.addCurl(curl(this.api, id, `/v1/${route}`, { body }), response) : response;
+  }
+
+  /**
+   * Is like addRequest, for a curl line.
+   * @template {Result<unknown> | null} R
+   * @param {string} command
+   * @param {Promise<R>} response
+   */
+  async addCurl(command, response) {
     const entry = this.#add(`${command} &`);
     this.inFlight++;
     const result = await response;
@@ -137,7 +146,7 @@ export class Transcript {
 
   /** @param {{life?: string, changedAt?: number, entries?: {text: string}[]}} change */
   #save(change) {
-    sessionStorage.setItem(storageName, JSON.stringify(Object.assign(this.#state, change)));
+    storage('sessionStorage').setItem(storageName, JSON.stringify(Object.assign(this.#state, change)));
   }
 }
 

@@ -44,7 +44,7 @@ export const crash = {
     run.defer(() => player.goLive());
     await run.show(1, ...crash.steps[0], 'Crash the leader');
 
-    run.working(2, 'Crashing the leader', 'The election is over in about a second, so it is recorded first and then replayed.');
+    run.working(2, 'Crashing the leader', 'The followers wait for their timeout. The election itself is too fast to watch, so it is recorded first and then replayed.');
     const old = await stableLeader(app, run);
     must(await poller.control(old.id, 'kill'));
     run.defer(async () => {

@@ -1,5 +1,6 @@
 // The bar at the top of a view: the choice of scenarios, the welcome, or the current step.
 
+import { host } from '../model/host.mjs';
 import { startScenario } from '../scenarios/guide.mjs';
 import { cases, scenarios } from '../scenarios/index.mjs';
 import { iconButton, shellCommand } from './controls.mjs';
@@ -17,10 +18,11 @@ const paper = { name: 'The paper’s cases', icon: 'hand', teaser: 'Figure 8 and
 const numerals = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine'];
 
 /**
+ * Plays a scenario, and offers to switch the mode before and after it.
  * @param {App} app
  * @param {Scenario} scenario
  */
-async function start(app, scenario) {
+export async function offerScenario(app, scenario) {
   const { name, manual } = scenario;
   const obstacle = scenario.obstacle(app);
   if (obstacle) return showDialog({ title: name, body: h('p', null, obstacle) });
@@ -47,14 +49,14 @@ async function chooseCase(app) {
         h('span.dim.push', null, scenario.teaser)))),
     ],
   });
-  if (chosen) await start(app, chosen);
+  if (chosen) await offerScenario(app, chosen);
 }
 
 /**
  * Returns the scenarios for a first visit, and the way to the paper's cases.
  * @param {App} app
  */
-const picksOf = (app) => [...scenarios.map((scenario) => ({ ...scenario, onclick: () => start(app, scenario) })), { ...paper, onclick: () => chooseCase(app) }];
+const picksOf = (app) => [...scenarios.map((scenario) => ({ ...scenario, onclick: () => offerScenario(app, scenario) })), { ...paper, onclick: () => chooseCase(app) }];
 
 /**
  * @param {Pick<Scenario, 'name' | 'icon'>} scenario
@@ -108,7 +110,7 @@ export function welcome(app) {
   const size = app.cluster.nodes.length;
   const processes = size === 1
     ? 'One real process has elected itself and is ready to grant leases.'
-    : `${numerals[size] ?? size} real processes have elected a leader and are ready to grant leases.`;
+    : `${numerals[size] ?? size} real ${host.isPlayground ? 'nodes in this tab' : 'processes'} have elected a leader and are ready to grant leases.`;
   return h('section.welcome', { key: 'welcome', 'aria-label': 'Welcome' },
     h('div', null,
       h('h2', null, 'Your Raft cluster is running.'),

@@ -1,10 +1,12 @@
 // The header: the state of the cluster in one line, the tabs, and notices about the web UI itself.
 
 import { isUp } from '../model/cluster.mjs';
+import { host } from '../model/host.mjs';
 import { formatRoute } from '../model/route.mjs';
 import { count, list } from '../model/words.mjs';
 import { isOpenedAt } from '../net/api.mjs';
 import { clusterCommand, program } from '../net/commands.mjs';
+import { storage } from '../net/storage.mjs';
 import { button, iconButton } from './controls.mjs';
 import { h } from './dom.mjs';
 import { modeButton, offerMode } from './mode.mjs';
@@ -84,13 +86,13 @@ export function header(app, cluster) {
 const themeName = 'leasehold-theme';
 
 export function restoreTheme() {
-  document.documentElement.dataset.theme = localStorage.getItem(themeName) ?? '';
+  document.documentElement.dataset.theme = storage('localStorage').getItem(themeName) ?? '';
 }
 
 function switchTheme() {
   const system = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light';
   const next = (document.documentElement.dataset.theme || system) === 'dark' ? 'light' : 'dark';
-  localStorage.setItem(themeName, next === system ? '' : next);
+  storage('localStorage').setItem(themeName, next === system ? '' : next);
   restoreTheme();
 }
 
@@ -132,7 +134,7 @@ export function notices(app) {
     home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI through `, h('code', null, `${program(api)} gateway`), '.'],
     allSilent && [
       start ? ['No node responds. To start the cluster again, run ', h('code', null, start), '.'] : 'No node responds. Start the nodes again in the way in which you started them.',
-      api.gateway && ' If it is running, check the gateway, which needs a restart after the cluster was wiped or restored.',
+      api.gateway && !host.isPlayground && ' If it is running, check the gateway, which needs a restart after the cluster was wiped or restored.',
       elsewhere && [' If it is running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
     ],
     mirrors.length > 0 && (isHomeDown || run?.scenario.kills) && [

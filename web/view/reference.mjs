@@ -1,5 +1,6 @@
 // The help: the scenarios, every symbol, and the keys.
 
+import { host } from '../model/host.mjs';
 import { cases, scenarios } from '../scenarios/index.mjs';
 import { drawFigure, drawLabel } from './cluster/figure.mjs';
 import { cardHead } from './controls.mjs';
@@ -37,8 +38,8 @@ export function referenceView({ cluster: { heartbeatTimeout } }) {
     { title: 'Pre-candidate', term: 3, note: 'ring counts pre-votes', votes: 1, needed: 3 },
     { title: 'Candidate', term: 4, note: 'ring counts votes', votes: 2, needed: 3 },
     { title: 'Unreachable', term: 3, note: 'cause unknown' },
-    { title: 'Paused', term: 3, note: 'SIGSTOP' },
-    { title: 'Crashed', term: 3, note: 'SIGKILL' },
+    { title: 'Paused', term: 3, note: host.isPlayground ? 'keeps its memory' : 'SIGSTOP' },
+    { title: 'Crashed', term: 3, note: host.isPlayground ? 'keeps only its disk' : 'SIGKILL' },
   ];
   const box = { x: 0, y: 12, width: 66, height: 46 };
   const uncommitted = logCell(box, { term: 3, kind: 'renew', uncommitted: true });

@@ -1,5 +1,6 @@
 // The menu of a node: crash, pause, isolate or promote it, drive it in manual mode, and undo that.
 
+import { host } from '../../model/host.mjs';
 import { failureText } from '../../model/words.mjs';
 import { faultCommand, nodeCommand } from '../../net/commands.mjs';
 import { cut, heal } from '../../net/faults.mjs';
@@ -53,8 +54,9 @@ function itemsOf(app, node) {
     if (command) return { icon: symbol, name, detail: 'Click to copy the command', command };
     return { icon: symbol, name, detail: operator ? 'Requires another running node' : 'Requires --lab-control' };
   };
-  const crash = control('crash', 'Crash', 'Kill the process (SIGKILL)', 'kill');
-  const resume = control('play', 'Resume', 'Continue the process (SIGCONT)', 'resume');
+  const crash = control('crash', 'Crash', host.isPlayground ? 'It keeps only its disk' : 'Kill the process (SIGKILL)', 'kill');
+  const pause = control('pause', 'Pause', host.isPlayground ? 'Freeze it with its memory intact' : 'Freeze the process (SIGSTOP)', 'pause');
+  const resume = control('play', 'Resume', host.isPlayground ? 'Let it continue' : 'Continue the process (SIGCONT)', 'resume');
   const restart = control('replay', 'Restart', 'Start it again from its disk', 'start');
   if (presence === 'crashed' || presence === 'stopped') return [restart];
   if (presence === 'paused') return [resume, crash];
@@ -71,7 +73,7 @@ function itemsOf(app, node) {
   if (others.length > 0) links = { ...links, name: 'Heal', detail: `End its faults: ${[...new Set(others)].join(', ')}` };
 
   /** @type {Item[]} */
-  const items = [crash, control('pause', 'Pause', 'Freeze the process (SIGSTOP)', 'pause'), links];
+  const items = [crash, pause, links];
   if (node.status?.lab && linkedPeers(cluster, node).length > 0) {
     items.push({ icon: 'split', name: 'Cut link to…', detail: 'Choose the other nodes', open: () => askToCut(app, node) });
   }

@@ -14,6 +14,7 @@ export function transcriptCard(app) {
   return h('section.card.transcript', { key: 'transcript', 'aria-label': 'Your commands' },
     cardHead('Your commands', lines.length > 0 && commands,
       button('Clear', () => app.transcript.clear(), { class: 'small push', disabled: lines.length === 0 }),
+      app.transcriptButton?.(),
       button('Copy', copyAll, { icon: 'copy', class: 'small', disabled: lines.length === 0 })),
     lines.length === 0
       ? h('p.dim', null, 'Click a node to act on it. Each action appears here as a shell command, so that you can repeat your experiment.')

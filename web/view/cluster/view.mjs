@@ -21,6 +21,10 @@ import { transcriptCard } from './transcript.mjs';
 /** @import { Logs } from './logs.mjs' */
 /** @import { Arrangement } from './places.mjs' */
 
+const [shortInterval, longInterval] = [28, 200];
+// The user attends for this many milliseconds after the last input.
+const attentionSpan = 5000;
+
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
 
 /** Returns a function that draws again only when one of the keys has changed. */
@@ -77,10 +81,15 @@ export class ClusterView {
     this.cluster = app.cluster;
   }
 
-  /** Only moving messages need many frames. */
+  /** Only moving messages need many frames, and heartbeats need them only while the user attends. */
   get interval() {
-    const { player, cluster } = this.app;
-    return player.playing || (player.live && cluster.lab && !reducedMotion.matches) ? 28 : 200;
+    const { player, cluster, run, now, attendedAt } = this.app;
+    if (player.playing) return shortInterval;
+    if (!player.live || !cluster.lab || reducedMotion.matches) return longInterval;
+    if (run || now - attendedAt < attentionSpan) return shortInterval;
+    // The view trails the clock, so the messages up to its next frame are known.
+    const flights = [0, longInterval].flatMap((ahead) => liveFlights(player.shown, { ...this.cluster, t: player.t + ahead }));
+    return flights.some(({ glyph, lost }) => glyph !== 'heartbeat' && !lost) ? shortInterval : longInterval;
   }
 
   shown() {

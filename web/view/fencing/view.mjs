@@ -1,6 +1,7 @@
 // The Fencing view: what clients believe, beside what the committed log says and what the register accepts.
 
 import { minSpan, storyAt, windowOf } from '../../model/fencing.mjs';
+import { host } from '../../model/host.mjs';
 import { isName, nameRule } from '../../model/names.mjs';
 import { program, serverFlag } from '../../net/commands.mjs';
 import { clientNames, demoName } from '../../net/fencing.mjs';
@@ -187,5 +188,6 @@ function askForSubject(app) {
 /** @param {App} app */
 const emptyChart = ({ api }) => h('div.empty-chart', null,
   h('h3', null, 'A client can believe that it holds a lease that it has lost.'),
-  h('p', null, 'Start the scenario “Freeze a client”, or add clients and freeze one yourself. You can also run a client in a terminal, and this view will follow it:'),
-  h('code.command', null, `${program(api)} hold ${serverFlag(api)} --holder alice --ttl 2s --count pages jobs/count`));
+  h('p', null, 'Start the scenario “Freeze a client”, or add clients and freeze one yourself.',
+    !host.isPlayground && ' You can also run a client in a terminal, and this view will follow it:'),
+  !host.isPlayground && h('code.command', null, `${program(api)} hold ${serverFlag(api)} --holder alice --ttl 2s --count pages jobs/count`));
