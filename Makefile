@@ -2,6 +2,7 @@
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 SEEDS ?= 2000
+PORT = 8200
 LAST_RELEASE := e4756f96 ff365442
 SOLUTIONS := examples/exercises/solutions
 
@@ -41,7 +42,7 @@ BROWSER_TESTS = $$(grep -oh '^func Test[A-Za-z0-9_]*' web/browser/*_test.go | cu
 sample = "$$(printf '%s\n' $(3) | scripts/tests.sh sample $(2) $(1) | paste -s -d '$(4)' -)"
 comma := ,
 
-.PHONY: help build dist cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
+.PHONY: help build dist playground dist/playground cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
 	test test-all test-packages test-processes test-examples \
 	check check-shortened check-seeded check-mutants check-others check-upgrade check-clients check-conformance check-readmes \
 	clients solutions apidiff kube-elector sim swarm mutants torture fuzz
@@ -59,6 +60,12 @@ dist: ## build archives, images and .deb files in dist/ (minutes)
 
 cluster: build ## start a local cluster (NODES=3 or 5; SLOW=1 or 0)
 	scripts/cluster.sh $(strip start $(NODES) $(if $(SLOW),$(if $(filter 0 no off false,$(SLOW)),--no-slow,--slow)))
+
+playground: ## build dist/playground, and serve it on loopback (PORT=8200)
+	@go run ./web/playground -port '$(PORT)'
+
+dist/playground:
+	@go run ./web/playground
 
 status: ## show the nodes of the local cluster, and any partition
 	@scripts/cluster.sh status
@@ -158,7 +165,7 @@ check-others:
 	go test -timeout 20m ./httpapi -tls
 	go -C bench/peers test .
 	scripts/web.sh test
-	go -C web/browser test -count=1 -timeout 30m -v . -run '^('$(call sample,browser,4,$(BROWSER_TESTS),|)')$$'
+	go -C web/browser test -count=1 -timeout 30m -v . -run '^(TestPlayground_KeepsALeaseThroughCrashes|'$(call sample,browser,4,$(BROWSER_TESTS),|)')$$'
 
 check-upgrade:
 	go test -count=1 -run TestUpgrade ./torture -upgrade

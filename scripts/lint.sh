@@ -54,6 +54,8 @@ for system in darwin/arm64 windows/amd64; do
   check "vet for $system" . env GOOS="${system%/*}" GOARCH="${system#*/}" go vet -overlay "$assembled/overlay.json" ./...
 done
 
+check 'vet for the playground' . env GOOS=js GOARCH=wasm go vet -overlay "$assembled/overlay.json" ./web/... ./cluster ./cluster/disk ./httpapi/...
+
 check 'imports and calls' . go run ./scripts/lint
 
 if command -v shellcheck >/dev/null; then

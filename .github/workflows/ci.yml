@@ -101,3 +101,27 @@ jobs:
       - if: failure()
         run: docker compose logs
       - run: docker compose down -v
+
+  # This job runs only if the repository has the variable PUBLISH_PLAYGROUND; see docs/labs/instructors.md.
+  playground:
+    if: github.event_name == 'push' && vars.PUBLISH_PLAYGROUND == 'true'
+    needs: test
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    concurrency: playground
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.publish.outputs.page_url }}
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with: {go-version: '1.26', check-latest: true}
+      - run: make dist/playground
+      - uses: actions/upload-pages-artifact@v4
+        with: {path: dist/playground}
+      - id: publish
+        uses: actions/deploy-pages@v4

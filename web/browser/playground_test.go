@@ -1,0 +1,136 @@
+package browser_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+)
+
+var buildPlayground = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("make", "-C", "../..", "dist/playground").CombinedOutput()
+})
+
+var nodeLogLine = regexp.MustCompile(`^\S+ \[[A-Z]+\] +n\d`)
+
+// openPlayground serves the playground under a path prefix, and opens it with its terminal.
+func openPlayground(t *testing.T, query string) *page {
+	t.Helper()
+	needChromium(t)
+	if out, err := buildPlayground(); err != nil {
+		t.Fatalf("build the playground: %v\n%s", err, out)
+	}
+	server := httptest.NewServer(http.StripPrefix("/course/raft/", http.FileServer(http.Dir("../../dist/playground"))))
+	t.Cleanup(server.Close)
+	p := open(t, server.URL+"/course/raft/"+query)
+	p.expectMessages(func(m chromedp.ConsoleMessage) bool { return nodeLogLine.MatchString(m.Text) })
+	p.waitForText("#bar", "A reload starts a new cluster")
+	p.click("Terminal")
+	return p
+}
+
+// enter types a line into the terminal, waits until it has ended, and checks its output.
+func (p *page) enter(line string, want ...string) {
+	p.t.Helper()
+	p.clickIn("#terminal", "Command")
+	eval[bool](p, "document.execCommand('insertText', false, %s)", "clear\n"+line)
+	p.press(kb.Enter)
+	p.waitFor("document.querySelector('.prompt span').textContent === '$' && !document.querySelector('.prompt textarea').value.trim()")
+	got := strings.Join(p.texts("#terminal pre"), " ")
+	for _, text := range want {
+		if !strings.Contains(got, text) {
+			p.t.Fatalf("%s\nprinted %s\nwant %s", line, got, text)
+		}
+	}
+}
+
+// curlLines returns the curl commands of a page of the manual.
+func curlLines(t *testing.T, file string) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("../..", file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return regexp.MustCompile(`(?m)^curl (.*\\\n)*.*`).FindAllString(string(text), -1)
+}
+
+func TestPlayground_KeepsALeaseThroughCrashes(t *testing.T) {
+	p := openPlayground(t, "")
+	p.waitForStatus("Leader: n", "5 of 5 nodes up")
+	p.enter(curlLines(t, "README.md")[0], `"token": 4,`)
+	tour := curlLines(t, "docs/tour.md")
+	p.enter(tour[1], `"code": "held",`)
+	p.enter("ALICE=4\n"+tour[2], `"kind": "acquire",`)
+	p.enter(`curl -L 127.0.0.1:8002/v1/acquire -d '{"name":"a","holder":"<b>x</b>","ttl_ms":1000}'`, `"holder": "<b>x</b>",`)
+	p.checkAccessibility("the playground with its terminal")
+
+	p.clickOn(".node[data-node=n1]")
+	p.waitForText(".menu", "Crash")
+	p.waitForNoText(".menu", "SIGKILL")
+	p.clickIn(".menu", "Crash")
+	p.waitForStatus("4 of 5 nodes up")
+	p.enter("curl 127.0.0.1:8001/v1/status", "n1 is down")
+	p.enter("scripts/cluster.sh pause leader", "paused n") // This waits for the election.
+
+	// Only the disks survive this.
+	p.enter("scripts/cluster.sh kill n2 n3 n4 n5", "killed n5")
+	p.waitForStatus("No node responds")
+	p.enter("make cluster", "started n1", "started n5")
+	p.waitForStatus("Leader: n", "5 of 5 nodes up")
+	p.enter("sleep 1\ncurl -L 127.0.0.1:8001/v1/leases/jobs/nightly", `"holder": "alice",`, `"token": 4,`)
+
+	for _, size := range [][2]int64{{1366, 768}, {1024, 768}, {768, 1024}, {390, 800}} {
+		p.resize(size[0], size[1])
+		p.checkWidth(fmt.Sprint("the playground at ", size))
+	}
+}
+
+func TestPlayground_SavesAFileThatThePuzzleAccepts(t *testing.T) {
+	p := openPlayground(t, "?manual")
+	p.clickOn(".node[data-node=n1]")
+	p.clickIn(".menu", "Time out now")
+	p.waitForStatus("Leader: n1")
+	p.enter("scripts/cluster.sh isolate leader", "n1 | n2 n3 n4 n5")
+	p.enter(`curl -sS localhost:8001/v1/acquire -d "{\"name\":\"a\",`+"\n"+`\"holder\":\"o'brien\",\"ttl_ms\":86400000}"`, `"status": 504,`)
+	p.enter("curl 127.0.0.1:8001/v1/trace?limit=1\nscripts/cluster.sh heal", "healed the network")
+
+	eval[bool](p, "HTMLAnchorElement.prototype.click = function () { window.savedName = this.download; }, URL.createObjectURL = (blob) => { window.saved = blob; }, true")
+	p.click("Save…")
+	p.click("2-unknown.txt")
+	p.submitDialog("Save", fields{"Your answer": "Leader Completeness.\rIt's in section 5.4 \\"})
+	dir, text := t.TempDir(), eval[string](p, "saved.text()")
+	if err := os.WriteFile(filepath.Join(dir, eval[string](p, "savedName")), []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	check := exec.CommandContext(t.Context(), program, "exercise", "--stage", "unknown", "5", dir)
+	if out, err := check.CombinedOutput(); err != nil || !strings.Contains(text, "# Leader Completeness.\n") {
+		t.Errorf("check the saved file: %v\n%s\nThe file should pass, and contain the answer:\n%s", err, out, text)
+	}
+}
+
+func TestPlayground_KeepsSnapshotsAndPartitionsThroughRestarts(t *testing.T) {
+	p := openPlayground(t, "?manual")
+	p.enter("scripts/cluster.sh timeout n1\nscripts/cluster.sh kill n5", "n1 is now the leader in term 2")
+	p.enter(curlLines(t, "README.md")[0], `"token": 4,`)
+	p.enter("scripts/cluster.sh compact n1\nscripts/cluster.sh start n5", "up to index 4")
+	p.waitFor("fetch(new URL('nodes/n5/v1/status', location).href).then((r) => r.json()).then((s) => window.index = s.snapshot_index), window.index === 4")
+	p.enter("scripts/cluster.sh restart n5\ncurl 127.0.0.1:8005/v1/leases/jobs/nightly?consistency=stale", `"holder": "alice",`)
+
+	p.enter("scripts/cluster.sh pause n4\nscripts/cluster.sh kill n5\nscripts/cluster.sh partition n4,n5", "n4 n5 | n1 n2 n3")
+	p.enter("scripts/cluster.sh resume n4\nscripts/cluster.sh start n5\nmake status", "n1: cut to n4,n5", "n4: cut to n1,n2,n3", "n5: cut to n1,n2,n3")
+}
+
+func TestPlayground_OpensAScenarioByLink(t *testing.T) {
+	p := openPlayground(t, "?scenario=figure-8")
+	p.waitForText(".guide", "Figure 8")
+	p.waitForText(".guide .aside", "curl -sS 127.0.0.1:8001/v1/acquire")
+}

@@ -1,0 +1,47 @@
+// Command playground builds the playground, and serves it on loopback. Run it with "make playground".
+//
+// The playground is a directory of static files that runs five real nodes in a browser tab:
+//
+//	page                                  worker
+//	the web UI ── fetch ─┐
+//	terminal.mjs ────────┴─ connection.mjs ──▶ machine.mjs ──▶ instance.mjs ──▶ ./node, five times
+//	script.mjs ◀── POST /v1/control ─────────────────────────────────────────────┘
+//
+// Go cannot stop the goroutines of one node among several, so each node is a WebAssembly instance of
+// its own. An instance runs only while JavaScript calls it. A pause withholds those calls, and a crash
+// drops the instance without any cleanup. Start reading at site/page.mjs.
+package main
+
+import (
+	"flag"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"time"
+)
+
+const directory = "dist/playground"
+
+func main() {
+	port := flag.String("port", "", "serve the directory on this `port` of 127.0.0.1 after building it")
+	flag.Parse()
+	err := build(directory)
+	if err == nil && *port != "" {
+		err = serve(directory, *port)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "playground:", err)
+		os.Exit(1)
+	}
+}
+
+func serve(dir, port string) error {
+	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", port))
+	if err != nil {
+		return fmt.Errorf("%w; choose another port, for example with: make playground PORT=8201", err)
+	}
+	fmt.Printf("Open the playground at http://%s/. Ctrl+C stops this web server.\n", l.Addr())
+	server := &http.Server{Handler: http.FileServer(http.Dir(dir)), ReadHeaderTimeout: 10 * time.Second}
+	return server.Serve(l)
+}

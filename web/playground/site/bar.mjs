@@ -1,0 +1,74 @@
+// The bar above the web UI. It says where the nodes run, and whether the computer keeps up with them.
+
+import { sleep } from '../../net/api.mjs';
+import { button } from '../../view/controls.mjs';
+import { showDialog } from '../../view/dialogs.mjs';
+import { h, render } from '../../view/dom.mjs';
+import { nodesThatAre, send } from './connection.mjs';
+
+/** @import { App } from '../../app.mjs' */
+/** @import { Terminal } from './terminal.mjs' */
+
+// The computer counts as too slow while most of the recent requests to a node took longer than this.
+const slowResponse = 500;
+const samples = 5;
+const samplePeriod = 1000;
+
+const explainRealCluster = () => showDialog({
+  title: 'Run a real cluster',
+  body: [
+    h('p', null, 'These nodes run the real code of leasehold and hashicorp/raft. But they share one thread of your browser, and their disks and their network are only its memory.'),
+    h('p', null, 'In a real cluster, the nodes are separate programs that talk over TCP and keep their data on disk. You can add and remove nodes, connect your own programs, take the labs, and have your exercises checked.'),
+    h('p', null, 'To start a real cluster, install Go 1.26, git, make, curl and bash, and run this command in a clone of leasehold:'),
+    h('code.command', null, 'make cluster NODES=5'),
+  ],
+});
+
+const askForNewCluster = () => showDialog({
+  title: 'Start a new cluster',
+  body: [
+    h('p', null, 'This discards the nodes, their logs and “Your commands”. Each Raft puzzle begins with a new cluster in manual mode, in which no election starts by itself.'),
+    h('div.choices', null, h('label.field', null, h('input', { type: 'checkbox', name: 'manual', checked: true }), 'Start in manual mode')),
+  ],
+  confirm: 'Start',
+  submit({ manual }) {
+    onbeforeunload = null;
+    history.replaceState(null, '', location.pathname + (manual ? '?manual' : ''));
+    location.reload();
+  },
+});
+
+/**
+ * Reports whether a node takes long to respond. A node that crashes or is paused meanwhile is not slow.
+ * @returns {Promise<boolean>}
+ */
+async function respondsSlowly() {
+  const [id] = nodesThatAre('running');
+  const signal = AbortSignal.timeout(slowResponse);
+  await send(id, '/livez', { signal }).catch(() => {});
+  return signal.aborted && nodesThatAre('running').includes(id);
+}
+
+/**
+ * Draws the bar for as long as the page is open.
+ * @param {App} app
+ * @param {Terminal} terminal
+ */
+export async function showBar(app, terminal) {
+  /** @type {boolean[]} */
+  let recent = [];
+  const draw = () => render(/** @type {HTMLElement} */ (document.getElementById('bar')), h('section.row', { 'aria-label': 'Playground' },
+    h('p', { role: 'status' }, recent.filter(Boolean).length > samples / 2
+      ? h('b.bad', null, 'This computer is too slow for five nodes at the moment, so they may time out. Close other tabs and programs.')
+      : [h('b', null, 'Playground.'), ' Five real nodes run in this tab. A reload starts a new cluster.']),
+    button('Run a real cluster…', explainRealCluster, { class: 'small push' }),
+    button('New cluster…', askForNewCluster, { class: 'small' }),
+    button('Terminal', () => terminal.toggle(), { class: 'small main', 'aria-expanded': terminal.isOpen })));
+  terminal.ontoggle = draw;
+  // The commands of a puzzle would be lost with the cluster.
+  onbeforeunload = (event) => { if (app.transcript.isPlaying) event.preventDefault(); };
+  for (; ; await sleep(samplePeriod)) {
+    draw();
+    recent = [...recent, await respondsSlowly()].slice(-samples);
+  }
+}

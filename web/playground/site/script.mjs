@@ -1,0 +1,154 @@
+// Controls the nodes and the partition, in place of scripts/cluster.sh (cli/internal/clusterctl).
+//
+// The check of a puzzle replays commands with the real script, so they must have the same effect here. In
+// particular, a partition replaces all cuts, reaches a paused node when it resumes, and reaches a crashed
+// node when it starts.
+
+import { cut, heal } from '../../net/faults.mjs';
+import { must } from '../../scenarios/guide.mjs';
+import { nodes, nodesThatAre, signalNode, startNode } from './connection.mjs';
+
+/** @import { App } from '../../app.mjs' */
+/** @import { Fault } from '../../model/wire.mjs' */
+/** @import { Result } from '../../net/api.mjs' */
+
+const day = 86_400_000;
+
+/** The terminal and several nodes may call a Script concurrently. It performs one change at a time. */
+export class Script {
+  /** @type {string[]} One side of the partition. It is empty if there is no partition. */
+  #side = [];
+
+  /** @type {Set<string>} The paused nodes that have missed a partition or a heal. */
+  #pending = new Set();
+
+  /** @type {Map<string, number>} The timers that end pauses. */
+  #wakers = new Map();
+
+  /** @type {Promise<unknown>} Fulfilled when all changes so far have ended. */
+  #turn = Promise.resolve();
+
+  /**
+   * @param {App} app
+   * @param {boolean} manual
+   */
+  constructor({ api }, manual) {
+    this.api = api;
+    this.manual = manual;
+  }
+
+  /**
+   * Performs an action of POST /v1/control, and returns the state of the node.
+   * @param {string} action
+   * @param {string} id
+   * @param {number} [seconds] The length of a pause.
+   */
+  control(action, id, seconds) {
+    return this.#inTurn(async () => {
+      const { state } = nodes.get(id) ?? {};
+      if (action === 'kill') this.#signal(id, action);
+      if (action === 'pause' && state === 'running') this.#pause(id, seconds);
+      if (action === 'resume' && state === 'paused') await this.#resume(id);
+      if (action === 'start' && state === 'dead') await this.#start(id);
+      if (action === (this.manual ? 'automatic' : 'manual')) this.#switchMode();
+      return nodes.get(id)?.state ?? 'dead';
+    });
+  }
+
+  /**
+   * Separates some nodes from the others. Without nodes, it ends all faults instead.
+   * @param {string[]} side
+   */
+  partition(side) {
+    return this.#inTurn(async () => {
+      this.#side = side;
+      this.#pending = new Set(nodesThatAre('paused'));
+      for (const id of nodesThatAre('running')) await this.#updateFaults(id);
+    });
+  }
+
+  /**
+   * @template T
+   * @param {() => Promise<T>} change
+   */
+  #inTurn(change) {
+    const result = this.#turn.then(change);
+    this.#turn = result.catch(() => {});
+    return result;
+  }
+
+  /**
+   * @param {string} id
+   * @param {'kill' | 'pause' | 'resume'} action
+   */
+  #signal(id, action) {
+    clearTimeout(this.#wakers.get(id));
+    signalNode(id, action);
+  }
+
+  /**
+   * @param {string} id
+   * @param {number} [seconds]
+   */
+  #pause(id, seconds) {
+    this.#signal(id, 'pause');
+    if (seconds) this.#wakers.set(id, setTimeout(() => this.control('resume', id), 1000 * seconds));
+  }
+
+  /** @param {string} id */
+  async #resume(id) {
+    this.#signal(id, 'resume');
+    if (!this.#pending.has(id)) return;
+    await this.#forgetHealedPartition();
+    await this.#updateFaults(id);
+    this.#pending.delete(id);
+  }
+
+  /** @param {string} id */
+  async #start(id) {
+    await this.#forgetHealedPartition();
+    this.#pending.delete(id);
+    startNode(id, this.manual, this.#opposite(id));
+  }
+
+  #switchMode() {
+    this.manual = !this.manual;
+    this.#side = [];
+    this.#pending.clear();
+    for (const id of nodes.keys()) this.#signal(id, 'kill');
+    for (const id of nodes.keys()) startNode(id, this.manual);
+  }
+
+  /** @type {(id: string) => string[]} Returns the nodes that the partition separates from a node. */
+  #opposite = (id) => [...nodes.keys()].filter((other) => this.#side.includes(other) !== this.#side.includes(id));
+
+  /** @param {string} id */
+  async #cutsOf(id) {
+    /** @type {Result<{faults: Fault[]}>} */
+    const result = await this.api.request(id, '/v1/faults');
+    return must(result).faults.filter(({ fault }) => fault === 'cut');
+  }
+
+  /** The web UI can heal the cuts too. A partition has ended if some nodes run, and none of them has its cut. */
+  async #forgetHealedPartition() {
+    if (this.#side.length === 0) return;
+    const witnesses = nodesThatAre('running').filter((id) => !this.#pending.has(id));
+    const cuts = await Promise.all(witnesses.map((id) => this.#cutsOf(id)));
+    if (witnesses.length > 0 && !cuts.flat().some((fault) => fault.duration_ms === day)) this.#side = [];
+  }
+
+  /**
+   * Makes the faults of a running node match the partition.
+   * @param {string} id
+   */
+  async #updateFaults(id) {
+    if (this.#side.length === 0) {
+      must(await this.api.request(id, '/v1/faults', { method: 'DELETE' }));
+      return;
+    }
+    // The old cuts end last, so that no message slips through.
+    const old = await this.#cutsOf(id);
+    must(await cut(this.api, id, this.#opposite(id), day));
+    must(await heal(this.api, old.map((fault) => ({ node: id, fault }))));
+  }
+}
