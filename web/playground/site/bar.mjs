@@ -9,10 +9,9 @@ import { nodesThatAre, send } from './connection.mjs';
 /** @import { App } from '../../app.mjs' */
 /** @import { Terminal } from './terminal.mjs' */
 
-// The computer counts as too slow while most of the recent requests to a node took longer than this.
-const slowResponse = 500;
-const samples = 5;
-const samplePeriod = 1000;
+// The computer counts as too slow while more than a few of the recent requests to a node were slow.
+const [slowResponse, samplePeriod] = [500, 1000];
+const [toleratedSamples, samples] = [3, 20];
 
 const explainRealCluster = () => showDialog({
   title: 'Run a real cluster',
@@ -58,7 +57,7 @@ export async function showBar(app, terminal) {
   /** @type {boolean[]} */
   let recent = [];
   const draw = () => render(/** @type {HTMLElement} */ (document.getElementById('bar')), h('section.row', { 'aria-label': 'Playground' },
-    h('p', { role: 'status' }, recent.filter(Boolean).length > samples / 2
+    h('p', { role: 'status' }, recent.filter(Boolean).length > toleratedSamples
       ? h('b.bad', null, 'This computer is too slow for five nodes at the moment, so they may time out. Close other tabs and programs.')
       : [h('b', null, 'Playground.'), ' Five real nodes run in this tab. A reload starts a new cluster.']),
     button('Run a real cluster…', explainRealCluster, { class: 'small push' }),

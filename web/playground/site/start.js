@@ -22,5 +22,5 @@ if (!isRecent) {
 } else {
   import('./page.mjs')
     .then((page) => page.start())
-    .catch((error) => refuse(`The playground could not start: ${error.message}. Reload the page to try again.`));
+    .catch((error) => refuse(`The playground could not start: ${error.message.replace(/\.$/, '')}. Reload the page to try again.`));
 }
