@@ -137,5 +137,5 @@ setTimeout(() => {
   app.onredraw = requestFrame;
   resize();
 });
-// In a frame, another site could trick the user into clicking. In the playground, a click cannot harm anything.
-if (window.top === window || host.isPlayground) app.start();
+// In a frame, another site could trick the user into clicking. The playground starts the App itself.
+if (window.top === window && !host.isPlayground) app.start();

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
@@ -84,7 +85,10 @@ func TestPlayground_KeepsALeaseThroughCrashes(t *testing.T) {
 	// Only the disks survive this.
 	p.enter("scripts/cluster.sh kill n2 n3 n4 n5", "killed n5")
 	p.waitForStatus("No node responds")
-	p.enter("make cluster", "started n1", "started n5")
+	p.clickOn(".node[data-node=n1]")
+	p.clickIn(".menu", "Restart")
+	p.waitForStatus("1 of 5 nodes up")
+	p.enter("make cluster", "started n2", "started n5")
 	p.waitForStatus("Leader: n", "5 of 5 nodes up")
 	p.enter("sleep 1\ncurl -L 127.0.0.1:8001/v1/leases/jobs/nightly", `"holder": "alice",`, `"token": 4,`)
 
@@ -129,8 +133,34 @@ func TestPlayground_KeepsSnapshotsAndPartitionsThroughRestarts(t *testing.T) {
 	p.enter("scripts/cluster.sh resume n4\nscripts/cluster.sh start n5\nmake status", "n1: cut to n4,n5", "n4: cut to n1,n2,n3", "n5: cut to n1,n2,n3")
 }
 
-func TestPlayground_OpensAScenarioByLink(t *testing.T) {
-	p := openPlayground(t, "?scenario=figure-8")
+func TestPlayground_EndsFaultsAsTheScriptDoes(t *testing.T) {
+	p := openPlayground(t, "?manual")
+	p.enter("timeout n1; isolate n1", "n1 | n2 n3 n4 n5")
+	p.waitForStatus("n1 cut off")
+	for _, step := range [][3]string{{"n1", "Reconnect", "cluster.sh heal"}, {"n3", "Isolate", "fault cut"}} {
+		p.clickOn(".node[data-node=" + step[0] + "]")
+		p.clickIn(".menu", step[1])
+		p.waitForText(".transcript", step[2])
+	}
+	// The partition does not return with n1, and the second limit replaces the first.
+	p.enter("restart n1; limit n1 1; limit n1 2; status", "3 n1: entry_limit 2 to all nodes n3: cut to all nodes")
+
+	p.enter(`curl -X PUT 127.0.0.1:8003/v1/faults -H 'Connection: keep-alive'`, `"status": 405,`)
+	p.waitForNoText(".transcript", "Incomplete")
+	p.enter(`curl -X DELETE 127.0.0.1:8003/v1/faults`)
+	p.waitForText(".transcript", "# Incomplete")
+}
+
+// A frame of another site draws nothing while it is out of sight.
+func TestPlayground_OpensAScenarioWithoutDrawing(t *testing.T) {
+	p := openPlayground(t, "?manual")
+	const noFrames = "window.held = [], window.showFrame = requestAnimationFrame, requestAnimationFrame = (draw) => held.push(draw)"
+	if _, err := chromedp.Call(p.ctx, cdppage.AddScriptToEvaluateOnNewDocument, cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: noFrames}); err != nil {
+		t.Fatal(err)
+	}
+	p.navigate(eval[string](p, "location.origin + location.pathname") + "?scenario=figure-8")
+	p.waitForText("#bar", "Playground")
+	eval[bool](p, "requestAnimationFrame = showFrame, held.forEach((draw) => draw()), true")
 	p.waitForText(".guide", "Figure 8")
 	p.waitForText(".guide .aside", "curl -sS 127.0.0.1:8001/v1/acquire")
 }

@@ -4,6 +4,7 @@
 // left alone until a peer can reach it again, because the browser logs every failed request.
 
 import { belongs, record } from '../model/history.mjs';
+import { host } from '../model/host.mjs';
 import { versionAt } from '../model/log.mjs';
 import { isOpenedAt, leaveLocalhost, sleep } from './api.mjs';
 
@@ -127,10 +128,12 @@ export class Poller {
 
   /**
    * Returns a responding node that can control the process of a node, preferably another one.
+   * In the playground, the page serves that route for every node, even for one that is down.
    * @param {string} id
    */
   operatorFor(id) {
-    const able = this.#responding().filter((node) => node.status?.control);
+    const reachable = [...this.history.nodes.values()].filter((node) => this.api.canReach(node.id));
+    const able = host.isPlayground ? reachable : reachable.filter((node) => node.responds && node.status?.control);
     return (able.find((node) => node.id !== id) ?? able[0])?.id;
   }
 

@@ -21,6 +21,9 @@ export class Transcript {
   /** The number of requests of clients that wait for their response. */
   inFlight = 0;
 
+  /** @type {(command: string) => void} Called for each action that the cluster has accepted. */
+  onaction = () => {};
+
   /** @type {{life: string, changedAt: number, entries: {text: string}[]}} */
   #state = JSON.parse(storage('sessionStorage').getItem(storageName) ?? 'null') ?? { life: '', changedAt: 0, entries: [] };
 
@@ -73,6 +76,7 @@ export class Transcript {
     if (result.ok) entry.text = needsPause ? `${command}\nsleep 1` : command;
     else if ([0, 502, 504].includes(result.status)) entry.text = '# Incomplete: an action got no response, and may have taken effect.';
     this.#save({ changedAt: absolute() });
+    if (result.ok) this.onaction(command);
     return result;
   }
 

@@ -2,10 +2,9 @@
 //
 // The playground is a directory of static files that runs five real nodes in a browser tab:
 //
-//	page                                  worker
-//	the web UI ── fetch ─┐
-//	terminal.mjs ────────┴─ connection.mjs ──▶ machine.mjs ──▶ instance.mjs ──▶ ./node, five times
-//	script.mjs ◀── POST /v1/control ─────────────────────────────────────────────┘
+//	in the page                                       in a worker
+//	the web UI ─┬─ requests ────┬─ connection.mjs ──▶ machine.mjs ──▶ instance.mjs ──▶ ./node, five times
+//	a terminal ─┴─ script.mjs ──┘
 //
 // Go cannot stop the goroutines of one node among several, so each node is a WebAssembly instance of
 // its own. An instance runs only while JavaScript calls it. A pause withholds those calls, and a crash

@@ -133,7 +133,7 @@ export function notices(app) {
     api.locked && 'The nodes require an API key. Enter one with the key button above.',
     home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI through `, h('code', null, `${program(api)} gateway`), '.'],
     allSilent && [
-      start ? ['No node responds. To start the cluster again, run ', h('code', null, start), '.'] : 'No node responds. Start the nodes again in the way in which you started them.',
+      start ? ['No node responds. To start the cluster again, run ', h('code', null, start), host.isPlayground ? ' in the Terminal.' : '.'] : 'No node responds. Start the nodes again in the way in which you started them.',
       api.gateway && !host.isPlayground && ' If it is running, check the gateway, which needs a restart after the cluster was wiped or restored.',
       elsewhere && [' If it is running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
     ],

@@ -13,12 +13,12 @@ import { nodesThatAre, send } from './connection.mjs';
 const [slowResponse, samplePeriod] = [500, 1000];
 const [toleratedSamples, samples] = [3, 20];
 
-const explainRealCluster = () => showDialog({
-  title: 'Run a real cluster',
+const explainLocalCluster = () => showDialog({
+  title: 'Run leasehold on your computer',
   body: [
     h('p', null, 'These nodes run the real code of leasehold and hashicorp/raft. But they share one thread of your browser, and their disks and their network are only its memory.'),
-    h('p', null, 'In a real cluster, the nodes are separate programs that talk over TCP and keep their data on disk. You can add and remove nodes, connect your own programs, take the labs, and have your exercises checked.'),
-    h('p', null, 'To start a real cluster, install Go 1.26, git, make, curl and bash, and run this command in a clone of leasehold:'),
+    h('p', null, 'In a local cluster, the nodes are separate programs that talk over TCP and keep their data on disk. You can add and remove nodes, connect your own programs, take the labs, and have your exercises checked.'),
+    h('p', null, 'To start a local cluster, install Go 1.26, git, make, curl and bash, and run this command in a clone of leasehold:'),
     h('code.command', null, 'make cluster NODES=5'),
   ],
 });
@@ -60,7 +60,7 @@ export async function showBar(app, terminal) {
     h('p', { role: 'status' }, recent.filter(Boolean).length > toleratedSamples
       ? h('b.bad', null, 'This computer is too slow for five nodes at the moment, so they may time out. Close other tabs and programs.')
       : [h('b', null, 'Playground.'), ' Five real nodes run in this tab. A reload starts a new cluster.']),
-    button('Run a real cluster…', explainRealCluster, { class: 'small push' }),
+    button('Run it on your computer…', explainLocalCluster, { class: 'small push' }),
     button('New cluster…', askForNewCluster, { class: 'small' }),
     button('Terminal', () => terminal.toggle(), { class: 'small main', 'aria-expanded': terminal.isOpen })));
   terminal.ontoggle = draw;

@@ -5,6 +5,7 @@
 // node when it starts.
 
 import { cut, heal } from '../../net/faults.mjs';
+import { limit } from '../../net/manual.mjs';
 import { must } from '../../scenarios/guide.mjs';
 import { nodes, nodesThatAre, signalNode, startNode } from './connection.mjs';
 
@@ -13,8 +14,9 @@ import { nodes, nodesThatAre, signalNode, startNode } from './connection.mjs';
 /** @import { Result } from '../../net/api.mjs' */
 
 const day = 86_400_000;
+const longestPause = 600_000;
 
-/** The terminal and several nodes may call a Script concurrently. It performs one change at a time. */
+/** The terminal and the web UI may call a Script concurrently. It performs one change at a time. */
 export class Script {
   /** @type {string[]} One side of the partition. It is empty if there is no partition. */
   #side = [];
@@ -32,22 +34,23 @@ export class Script {
    * @param {App} app
    * @param {boolean} manual
    */
-  constructor({ api }, manual) {
+  constructor({ api, transcript }, manual) {
     this.api = api;
     this.manual = manual;
+    // The web UI ends faults without this class, and may list that as the script's command.
+    transcript.onaction = (command) => command.endsWith('cluster.sh heal') && this.#setPartition([]);
   }
 
   /**
    * Performs an action of POST /v1/control, and returns the state of the node.
    * @param {string} action
    * @param {string} id
-   * @param {number} [seconds] The length of a pause.
    */
-  control(action, id, seconds) {
+  control(action, id) {
     return this.#inTurn(async () => {
       const { state } = nodes.get(id) ?? {};
       if (action === 'kill') this.#signal(id, action);
-      if (action === 'pause' && state === 'running') this.#pause(id, seconds);
+      if (action === 'pause' && state === 'running') this.#pause(id);
       if (action === 'resume' && state === 'paused') await this.#resume(id);
       if (action === 'start' && state === 'dead') await this.#start(id);
       if (action === (this.manual ? 'automatic' : 'manual')) this.#switchMode();
@@ -61,10 +64,28 @@ export class Script {
    */
   partition(side) {
     return this.#inTurn(async () => {
-      this.#side = side;
-      this.#pending = new Set(nodesThatAre('paused'));
+      this.#setPartition(side);
       for (const id of nodesThatAre('running')) await this.#updateFaults(id);
     });
+  }
+
+  /**
+   * Sets a limit, and ends the limits that it overrides for all their receivers.
+   * @param {string} id
+   * @param {number} index
+   * @param {string[]} [peers]
+   */
+  async limit(id, index, peers) {
+    const others = [...nodes.keys()].filter((other) => other !== id);
+    const overridden = (await this.#faultsOf(id, 'entry_limit')).filter((old) => (old.peers ?? others).every((peer) => (peers ?? others).includes(peer)));
+    must(await limit(this.api, id, index, peers));
+    return heal(this.api, overridden.map((fault) => ({ node: id, fault })));
+  }
+
+  /** @param {string[]} side */
+  #setPartition(side) {
+    this.#side = side;
+    this.#pending = new Set(nodesThatAre('paused'));
   }
 
   /**
@@ -86,13 +107,10 @@ export class Script {
     signalNode(id, action);
   }
 
-  /**
-   * @param {string} id
-   * @param {number} [seconds]
-   */
-  #pause(id, seconds) {
+  /** @param {string} id */
+  #pause(id) {
     this.#signal(id, 'pause');
-    if (seconds) this.#wakers.set(id, setTimeout(() => this.control('resume', id), 1000 * seconds));
+    this.#wakers.set(id, setTimeout(() => this.control('resume', id), longestPause));
   }
 
   /** @param {string} id */
@@ -113,27 +131,29 @@ export class Script {
 
   #switchMode() {
     this.manual = !this.manual;
-    this.#side = [];
-    this.#pending.clear();
     for (const id of nodes.keys()) this.#signal(id, 'kill');
+    this.#setPartition([]);
     for (const id of nodes.keys()) startNode(id, this.manual);
   }
 
   /** @type {(id: string) => string[]} Returns the nodes that the partition separates from a node. */
   #opposite = (id) => [...nodes.keys()].filter((other) => this.#side.includes(other) !== this.#side.includes(id));
 
-  /** @param {string} id */
-  async #cutsOf(id) {
+  /**
+   * @param {string} id
+   * @param {string} kind
+   */
+  async #faultsOf(id, kind) {
     /** @type {Result<{faults: Fault[]}>} */
     const result = await this.api.request(id, '/v1/faults');
-    return must(result).faults.filter(({ fault }) => fault === 'cut');
+    return must(result).faults.filter(({ fault }) => fault === kind);
   }
 
   /** The web UI can heal the cuts too. A partition has ended if some nodes run, and none of them has its cut. */
   async #forgetHealedPartition() {
     if (this.#side.length === 0) return;
     const witnesses = nodesThatAre('running').filter((id) => !this.#pending.has(id));
-    const cuts = await Promise.all(witnesses.map((id) => this.#cutsOf(id)));
+    const cuts = await Promise.all(witnesses.map((id) => this.#faultsOf(id, 'cut')));
     if (witnesses.length > 0 && !cuts.flat().some((fault) => fault.duration_ms === day)) this.#side = [];
   }
 
@@ -147,7 +167,7 @@ export class Script {
       return;
     }
     // The old cuts end last, so that no message slips through.
-    const old = await this.#cutsOf(id);
+    const old = await this.#faultsOf(id, 'cut');
     must(await cut(this.api, id, this.#opposite(id), day));
     must(await heal(this.api, old.map((fault) => ({ node: id, fault }))));
   }
