@@ -132,9 +132,10 @@ export function notices(app) {
   const lines = [
     api.locked && 'The nodes require an API key. Enter one with the key button above.',
     home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI through `, h('code', null, `${program(api)} gateway`), '.'],
-    allSilent && [
-      start ? ['No node responds. To start the cluster again, run ', h('code', null, start), host.isPlayground ? ' in the Terminal.' : '.'] : 'No node responds. Start the nodes again in the way in which you started them.',
-      api.gateway && !host.isPlayground && ' If it is running, check the gateway, which needs a restart after the cluster was wiped or restored.',
+    allSilent && host.isPlayground && !poller.restarting && 'No node responds. In the Cluster view, click a node to restart or resume it.',
+    allSilent && !host.isPlayground && [
+      start ? ['No node responds. To start the cluster again, run ', h('code', null, start), '.'] : 'No node responds. Start the nodes again in the way in which you started them.',
+      api.gateway && ' If it is running, check the gateway, which needs a restart after the cluster was wiped or restored.',
       elsewhere && [' If it is running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
     ],
     mirrors.length > 0 && (isHomeDown || run?.scenario.kills) && [

@@ -5,7 +5,6 @@
 // node when it starts.
 
 import { cut, heal } from '../../net/faults.mjs';
-import { limit } from '../../net/manual.mjs';
 import { must } from '../../scenarios/guide.mjs';
 import { nodes, nodesThatAre, signalNode, startNode } from './connection.mjs';
 
@@ -37,8 +36,7 @@ export class Script {
   constructor({ api, transcript }, manual) {
     this.api = api;
     this.manual = manual;
-    // The web UI ends faults without this class, and may list that as the script's command.
-    transcript.onaction = (command) => command.endsWith('cluster.sh heal') && this.#setPartition([]);
+    transcript.onaction = (command) => this.#complete(command);
   }
 
   /**
@@ -70,16 +68,27 @@ export class Script {
   }
 
   /**
-   * Sets a limit, and ends the limits that it overrides for all their receivers.
-   * @param {string} id
-   * @param {number} index
-   * @param {string[]} [peers]
+   * The web UI heals and limits without this class, and then lists a command of the script, which does a
+   * little more. This method does the rest.
+   * @param {string} command
    */
-  async limit(id, index, peers) {
-    const others = [...nodes.keys()].filter((other) => other !== id);
-    const overridden = (await this.#faultsOf(id, 'entry_limit')).filter((old) => (old.peers ?? others).every((peer) => (peers ?? others).includes(peer)));
-    must(await limit(this.api, id, index, peers));
-    return heal(this.api, overridden.map((fault) => ({ node: id, fault })));
+  #complete(command) {
+    const [, verb, id] = command.split(' ');
+    if (verb === 'heal') this.#setPartition([]);
+    if (verb === 'limit') this.#inTurn(() => this.#endOverriddenLimits(id));
+  }
+
+  /**
+   * Ends the limits that a node's newest limit overrides for all their receivers.
+   * @param {string} id
+   */
+  async #endOverriddenLimits(id) {
+    if (nodes.get(id)?.state !== 'running') return;
+    const receiversOf = (/** @type {Fault | undefined} */ limit) => limit?.peers ?? [...nodes.keys()].filter((other) => other !== id);
+    const limits = await this.#faultsOf(id, 'entry_limit');
+    const newest = receiversOf(limits.pop());
+    const overridden = limits.filter((old) => receiversOf(old).every((peer) => newest.includes(peer)));
+    await heal(this.api, overridden.map((fault) => ({ node: id, fault })));
   }
 
   /** @param {string[]} side */
