@@ -46,13 +46,15 @@ func (p *page) enter(line string, want ...string) {
 	eval[bool](p, "document.execCommand('insertText', false, %s)", "clear\n"+line)
 	p.press(kb.Enter)
 	p.waitFor("document.querySelector('.prompt span').textContent === '$' && !document.querySelector('.prompt textarea').value.trim()")
-	got := strings.Join(p.texts("#terminal pre"), " ")
+	got := p.terminalOutput()
 	for _, text := range want {
 		if !strings.Contains(got, text) {
 			p.t.Fatalf("%s\nprinted %s\nwant %s", line, got, text)
 		}
 	}
 }
+
+func (p *page) terminalOutput() string { return strings.Join(p.texts("#terminal pre"), " ") }
 
 // curlLines returns the curl commands of a page of the manual.
 func curlLines(t *testing.T, file string) []string {
@@ -90,7 +92,13 @@ func TestPlayground_KeepsALeaseThroughCrashes(t *testing.T) {
 	p.waitForStatus("1 of 5 nodes up")
 	p.enter("make cluster", "started n2", "started n5")
 	p.waitForStatus("Leader: n", "5 of 5 nodes up")
-	p.enter("sleep 1\ncurl -L 127.0.0.1:8001/v1/leases/jobs/nightly", `"holder": "alice",`, `"token": 4,`)
+	eventually(t, func() error { // A new leader serves reads only after it has committed its first entries.
+		p.enter("curl -L 127.0.0.1:8001/v1/leases/jobs/nightly")
+		if got := p.terminalOutput(); !strings.Contains(got, `"holder": "alice", "token": 4,`) {
+			return fmt.Errorf("the lookup printed %s, want alice's lease with token 4", got)
+		}
+		return nil
+	})
 
 	for _, size := range [][2]int64{{1366, 768}, {1024, 768}, {768, 1024}, {390, 800}} {
 		p.resize(size[0], size[1])
