@@ -44,8 +44,10 @@ import (
 //     whole exchange, so that connection cannot begin a new check and prolong the wait.
 //   - A health check raises a doubt; see waitcheck.go. The exchange fails, so that the call sends the
 //     request again. But its connections stay open for the overlap, because they may hold the position.
-//     A grant on them ends all exchanges, and the current one returns it. Other responses are ignored.
-//     The call closes them when it ends, and waits for their goroutines.
+//     Responses other than a grant are ignored. The call closes these connections when it ends, and
+//     waits for their goroutines.
+//   - Another exchange of the call receives the grant. All exchanges end and return that grant, which
+//     names its server, so that a silent server is not mistaken for the leader.
 //   - The caller's context ends. Both connections are closed, and the exchange waits for their
 //     goroutines, so no request begins after the call has returned. A grant on either connection is
 //     withdrawn by its request ID; see [API.Withdraw].
@@ -100,6 +102,7 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 		send := func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) }
 		o := exchangeOverlapping(open, r, api.maxRequestWait, send)
 		if o.status == http.StatusOK && r.matches(&o.response) {
+			o.server = server
 			r.waitState.granted.Store(&o)
 			r.waitState.endCall()
 		}

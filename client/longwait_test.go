@@ -281,6 +281,36 @@ func TestClient_Waiter_SlowResponse_CountsAfterADoubt(t *testing.T) {
 	})
 }
 
+// The grant arrives from the first server while the call already waits at the second.
+func TestClient_Waiter_LateGrant_MakesItsServerTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, movedOn := newGrants(), make(chan struct{})
+		slow := func(r *http.Request) (*http.Response, error) {
+			resp, err := g.RoundTrip(r)
+			if r.URL.Path == "/v1/acquire" {
+				select {
+				case <-movedOn:
+				case <-r.Context().Done():
+					return nil, r.Context().Err()
+				}
+			}
+			return resp, err
+		}
+		silent := func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/acquire" {
+				close(movedOn)
+			}
+			return hang(r)
+		}
+		api := network{"a:1": slow, "b:2": silent}.client(t, Config{Servers: []string{"a:1", "b:2"}})
+		a := acquireA
+		a.WaitMillis = 60_000
+		if _, err := api.Acquire(within(t, 10*time.Second), a); err != nil || api.Leader() != "http://a:1" {
+			t.Errorf("Acquire returned %v, and the leader is %q; want a grant and http://a:1", err, api.Leader())
+		}
+	})
+}
+
 func TestClient_Waiter_NodeThatIsNotReady_RaisesNoDoubt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, spent := counted(t, Config{}, func(r *http.Request) (*http.Response, error) {

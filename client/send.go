@@ -58,8 +58,9 @@ func (h *hedge) attempt(ctx context.Context, server string) outcome {
 		}
 		o = api.dispatch(ctx, server, server+r.path, r)
 	}
-	o = o.classified(server, r)
-	o.server, o.redirected = server, redirected
+	responder := cmp.Or(o.server, server) // a wait may end with a grant from another server; see longwait.go
+	o = o.classified(responder, r)
+	o.server, o.redirected = responder, redirected
 	switch {
 	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), errAttemptTimeout):
 		// The caller has cancelled or run out of time, which says nothing about the server.
@@ -72,8 +73,8 @@ func (h *hedge) attempt(ctx context.Context, server string) outcome {
 		if r.waitState != nil {
 			took = 0 // the time in the queue says nothing about the server's speed
 		}
-		api.servers.leaderResponded(server, took)
-		api.discoverMembers(server)
+		api.servers.leaderResponded(responder, took)
+		api.discoverMembers(responder)
 	}
 	return o
 }
