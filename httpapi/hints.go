@@ -1,9 +1,13 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -11,6 +15,7 @@ import (
 	"leasehold/internal/render"
 	"leasehold/lease"
 	"leasehold/strictjson"
+	"leasehold/utf8text"
 )
 
 // This file explains the mistakes that people make when they type requests by hand.
@@ -36,10 +41,38 @@ func (c *call) explainSyntax(err error) error {
 		return err
 	}
 	detail := fmt.Sprintf("%s. The server received: %s", e.Detail, echo(c.body))
-	if example, ok := exampleBodies[c.r.Pattern]; ok {
-		detail += fmt.Sprintf(" (check the shell's quotes and variables; a valid example is -d '%s')", example)
-	}
+	detail += quotingHint(string(c.body), exampleBodies[c.r.Pattern])
 	return &strictjson.FieldError{Field: e.Field, Detail: detail}
+}
+
+// quotingHint says how to quote a body in the shell that has probably mangled it. It describes the
+// Windows forms in words too, because the JSON response adds backslashes to the example.
+func quotingHint(body, example string) string {
+	escaped := strings.ReplaceAll(cmp.Or(example, `{"field":"value"}`), `"`, `\"`)
+	body = strings.TrimSpace(body)
+	switch {
+	case strings.HasPrefix(body, "'"):
+		return fmt.Sprintf(` (cmd.exe ignores single quotes; put double quotes around the body and one backslash before each double quote inside it, as in -d "%s")`, escaped)
+	case strings.HasPrefix(body, "{") && !strings.Contains(body, `"`):
+		return fmt.Sprintf(` (the double quotes are missing; in Windows PowerShell, put one backslash before each, as in -d '%s'; cmd.exe also needs double quotes around the body, and bash needs single quotes and no backslashes)`, escaped)
+	case example != "":
+		return fmt.Sprintf(" (check the shell's quotes and variables; a valid example is -d '%s')", example)
+	}
+	return ""
+}
+
+// slashHint names the right path if a request would match a route without its trailing slash. It
+// names only the end of the path, because a gateway may have removed the prefix /nodes/ID.
+func (s *Server) slashHint(r *http.Request) string {
+	path := strings.TrimRight(r.URL.EscapedPath(), "/")
+	if path == r.URL.EscapedPath() || !isClean(path) {
+		return ""
+	}
+	trimmed := &url.URL{Path: strings.TrimRight(r.URL.Path, "/"), RawPath: path}
+	if _, pattern := s.mux.Handler(&http.Request{URL: trimmed}); slices.Contains(notFoundPatterns, pattern) {
+		return ""
+	}
+	return fmt.Sprintf(" (remove the trailing slash, so that the path ends with %s)", utf8text.Clip(path))
 }
 
 // echo returns the start of a body as printable text on one line.

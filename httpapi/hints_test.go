@@ -11,11 +11,10 @@ import (
 func TestInvalidJSON_ShowsTheBodyAndAnExample(t *testing.T) {
 	s := newServer(t, newFake())
 	for body, want := range map[string]string{
-		`{name:a,holder:alice}`:              "received: {name:a,holder:alice} (",
 		`{"name":"a","holder":"h","token":}`: `received: {"name":"a","holder":"h","token":} (`,
 		`name=a`:                             "received: name=a (",
-		"{\x1b[2J\n\u202e\xff":               "received: {\ufffd[2J \ufffd\ufffd (",
-		"{" + strings.Repeat("é", maxBody/3): "é\ufffd… (",
+		"[\x1b[2J\n\u202e\xff":               "received: [\ufffd[2J \ufffd\ufffd (",
+		"[" + strings.Repeat("é", maxBody/3): "é\ufffd… (",
 	} {
 		p := problemIn(t, do(t, s, "POST", "/v1/renew", body))
 		if p.Code != "invalid_argument" || !strings.Contains(p.Detail, want) || !strings.Contains(p.Detail, exampleBodies["/v1/renew"]) {
@@ -29,6 +28,38 @@ func TestInvalidJSON_ShowsTheBodyAndAnExample(t *testing.T) {
 	p := problemIn(t, do(t, s, "POST", "/v1/renew", `{"name":"a","holder":"h"}`))
 	if p.Field != "token" || strings.Contains(p.Detail, "received") || !strings.Contains(p.Detail, "GET /v1/leases/NAME") {
 		t.Errorf("valid JSON without a token: got %+v, want a hint on how to find the token, without the body", p)
+	}
+}
+
+func TestMangledBody_GetsTheFormThatWorksOnWindows(t *testing.T) {
+	s := newServer(t, newFake())
+	for _, tc := range []struct{ path, body, want string }{
+		{"/v1/acquire", `'{name:a,holder:alice}'`, `-d "{\"name\":\"jobs/a\",`},
+		{"/v1/renew", `'{name:`, `-d "{\"name\":\"jobs/a\",`}, // cmd.exe has split the body at a space
+		{"/v1/transfer", `'{"to":"n2"}'`, `-d "{\"field\":\"value\"}"`},
+		{"/v1/release", `{name:a,holder:alice}`, `-d '{\"name\":\"jobs/a\",`},
+		{"/v1/batch", ` { calls: [] }`, `-d '{\"field\":\"value\"}'`},
+	} {
+		p := problemIn(t, do(t, s, "POST", tc.path, tc.body))
+		if p.Code != "invalid_argument" || !strings.Contains(p.Detail, tc.want) || strings.Contains(p.Detail, `-d '{"`) {
+			t.Errorf("%s with %s: got %s: %s; want only the form %s", tc.path, tc.body, p.Code, p.Detail, tc.want)
+		}
+	}
+}
+
+func TestTrailingSlash_IsNamedIfTheRouteExistsWithoutIt(t *testing.T) {
+	s := newServer(t, newFake())
+	for _, rt := range routes {
+		path := strings.NewReplacer("{$}", "v1/status/", "{", "", "...}", "").Replace(rt.pattern) // "/" stands in for two slashes
+		p := problemIn(t, do(t, s, rt.method, path+"/", ""))
+		if want := "slash, so that the path ends with " + strings.TrimSuffix(path, "/") + ")"; !strings.Contains(p.Detail, want) {
+			t.Errorf("%s %s/: got %q, want %q", rt.method, path, p.Detail, want)
+		}
+	}
+	for _, path := range []string{"/v1/nope/", "/v1/requests/", "/v1//status/", "//"} {
+		if p := problemIn(t, do(t, s, "GET", path, "")); strings.Contains(p.Detail, "trailing slash") {
+			t.Errorf("GET %s: got %q, want no hint, because no route has that path", path, p.Detail)
+		}
 	}
 }
 

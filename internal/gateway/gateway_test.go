@@ -66,6 +66,8 @@ func TestGateway_RefusesLabRoutesUnlessAllowed(t *testing.T) {
 func TestGateway_LeavesInvalidRequestsAsTheyAre(t *testing.T) {
 	inWorld(t, options{}, func(w *world) {
 		w.expect(400, "does not normalize", "GET /v1/leases/a/../b", "")
+		w.expect(404, "slash, so that the path ends with /v1/acquire)", "POST /v1/acquire/", alice)
+		w.expect(404, "slash, so that the path ends with /v1/status)", "GET /nodes/n1/v1/status/", "")
 		w.expect(400, "semicolon", "GET /v1/leases?prefix=a;consistency=stale", "")
 		w.expect(400, "badly escaped", "GET /v1/leases?prefix=%zz", "")
 		w.expect(404, "has no file", "GET /web/../go.mod", "")
