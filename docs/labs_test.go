@@ -29,6 +29,9 @@ func TestLabs_HaveAPageAndATaskForTheStudent(t *testing.T) {
 					t.Errorf("the list at the top of the page lacks the item %q", item)
 				}
 			}
+			if strings.Contains(string(page), "127.0.0.1:8") {
+				t.Errorf("the page has the address of a cluster, but the lab may use other ports")
+			}
 			if !strings.Contains(string(script), "your_turn ") {
 				t.Errorf("the script never lets the student type a command")
 			}

@@ -49,7 +49,7 @@ forget_alice() {
 }
 
 chapter "Start three nodes"
-lab_cluster 3
+web_view=events lab_cluster 3
 say "" "A watcher records each grant and how it ends:"
 start_worker watch "$binary" watch --since 0 --prefix jobs/
 

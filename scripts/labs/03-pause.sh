@@ -34,7 +34,7 @@ show_counter() {
 }
 
 chapter "Two workers, one counter"
-lab_cluster 3
+web_view='fencing&lease=jobs/report' lab_cluster 3
 say "" "Alice holds the lease jobs/report, with a TTL of 4 s. In a loop, she reads a counter, works for" \
   "600 ms, and writes the number plus one. The counter is in a register, which stands for the file or" \
   "database that the lease protects. Bob runs the same program and waits for the lease."

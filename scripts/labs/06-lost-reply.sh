@@ -42,7 +42,7 @@ show_log() {
 }
 
 chapter "Lose a response"
-lab_cluster 3
+web_view=leases lab_cluster 3
 say "" "Alice needs the lease jobs/invoices to send today's invoices."
 id=alice-invoices-1
 if protected; then

@@ -81,7 +81,7 @@ evidence "locks of others that were deleted by hand" "$([[ $owner == '"bob"' ]] 
 
 if protected; then
   chapter "The same with a lease"
-  lab_cluster 3
+  web_view=events lab_cluster 3
   say "" "Alice gets a lease for 3 s and does not renew it. Bob waits for it, and then records batch 7."
   showing "holder token" "$binary" acquire --json --holder alice --ttl 3s jobs/push
   alice=$(got token)

@@ -88,7 +88,7 @@ find_holder() {
 }
 
 chapter "Ten replicas, one crontab"
-lab_cluster 3
+web_view=events lab_cluster 3
 say "" "Ten replicas of a service have the same crontab, which starts a job every minute. Exactly one" \
   "report must be created for each minute. The job writes its report to a register, which counts writes:"
 must cat scripts/labs/report.sh

@@ -49,7 +49,7 @@ bench() {
 show_rows() { grep -E "^($1) " <<<"$output" | sed 's/^/  /'; }
 
 chapter "Two clients want alice's lease"
-lab_cluster 3
+web_view=leases lab_cluster 3
 say "" "Alice acquires the lease. Then bob requests it, and then carol does."
 acquire alice
 token=$(got token)

@@ -29,7 +29,7 @@ if ! protected; then
     "outdated. This may take a minute."
   use_mutant M10
 fi
-lab_cluster 3
+web_view=events lab_cluster 3
 say "" "Only the leader runs expiry timers. When a timer fires, the leader appends an entry \"expire\" to the" \
   "log. A correct node discards its timers when it loses the leadership, but in this lab we inject a" \
   "fault that makes the leader keep them."

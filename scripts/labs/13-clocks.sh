@@ -88,7 +88,7 @@ compare_clocks() {
 minute_of() { echo $((10#${1:0:2} * 60 + 10#${1:3:2})); }
 
 chapter "A lease that is never renewed"
-lab_cluster 3
+web_view=leases lab_cluster 3
 say "" "In each experiment, alice acquires jobs/site with a TTL of $seconds s and never renews it. Bob waits" \
   "in the queue, so he gets the lease as soon as her grant expires."
 

@@ -28,7 +28,7 @@ alice_has_resumed() { ! worker_paused alice; }
 alice_has_renewed() { [[ $(worker_said alice '"ttl_ms":4000') ]]; }
 
 chapter "Two readers share a lease"
-lab_cluster 3
+web_view='fencing&lease=catalog&register=catalog' lab_cluster 3
 say "" "The lease catalog protects a catalog that many clients may read, or one client may rewrite." \
   "A reader requests one of 1024 slots of the lease, and a writer requests the whole lease."
 predict "Alice and bob each acquire a slot. Which numbers do they get?" \

@@ -61,7 +61,7 @@ begin_lab() {
     esac
     shift
   done
-  local wanted=${LEASEHOLD_BASE_PORT:-8000} # the labs' pages use ports 8001 to 8005, and 8100
+  local wanted=${LEASEHOLD_BASE_PORT:-8000}
   [[ $wanted =~ ^[1-9][0-9]{3,4}$ ]] || { echo "$lab: invalid LEASEHOLD_BASE_PORT \"$wanted\": must be a number from 1000 to 65000" >&2 && exit 3; }
   (need curl sed tail fold mktemp) || exit 3
   cd "$repo" || exit 3
@@ -206,9 +206,9 @@ result_json() {
 # ---- The cluster and its clients ---------------------------------------------------
 
 # lab_cluster NODES [FLAG...]: starts a cluster. It exports LEASEHOLD_SERVER, so that later commands
-# do not need --server.
+# do not need --server. It prints the address of the web UI's view $web_view, by default "cluster".
 lab_cluster() {
-  local i exports web_ui view
+  local i exports web_ui
   export LEASEHOLD_SERVE_FLAGS="${*:2}"
   LEASEHOLD_SERVER=
   for ((i = 1; i <= $1; i++)); do LEASEHOLD_SERVER+=${LEASEHOLD_SERVER:+,}127.0.0.1:$((LEASEHOLD_BASE_PORT + i)); done
@@ -220,8 +220,7 @@ lab_cluster() {
   must scripts/cluster.sh start "$1" ${lab_mode:+"$lab_mode"}
   web_ui=$(web_ui_in "$output")
   [[ $lab_mode ]] || find_leader
-  view=$(grep -o -m 1 '8100/#[^)]*' "$page" | head -n 1) || view= # the view that the lab's page uses
-  say "" "Web UI: $web_ui${view#8100/}"
+  say "" "Web UI: $web_ui#${web_view:-cluster}"
   [[ $web_ui_explained ]] || from_page "In the web UI"
   web_ui_explained=1
 }
