@@ -26,7 +26,7 @@ func (c *cluster) earlyElections(t *testing.T) (count int) {
 
 func TestCluster_FastFailoverIsOffByDefault(t *testing.T) {
 	c := newCluster(t)
-	c.do(t, "start").expect(t, 0, "fast failover is off", "LEASEHOLD_SERVE_FLAGS=--fast-failover scripts/cluster.sh restart")
+	c.do(t, "start").expect(t, 0, "fast failover is off, as in the Raft paper; see: scripts/cluster.sh help\n")
 	c.do(t, "kill", "leader").expect(t, 0)
 	// The notice must not disturb scripts that parse the standard output.
 	if r := c.run(t, "bash", "-c", "./cluster.sh start 2>/dev/null"); r.code != 0 || strings.Contains(r.text, "failover") {

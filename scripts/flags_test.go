@@ -62,7 +62,7 @@ func TestCluster_KeepsTheFlagsOfEachNodeUntilItIsStopped(t *testing.T) {
 	}
 	check("after a start through the API")
 	c.do(t, "kill", "n3").expect(t, 0)
-	c.do(t, "start", "n3").expect(t, 0, "='--max-waiters 7 --fast-failover' scripts/cluster.sh restart")
+	c.do(t, "start", "n3").expect(t, 0)
 	check("after a start without the variable")
 
 	c.do(t, "add").expect(t, 0)

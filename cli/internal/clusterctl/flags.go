@@ -257,15 +257,9 @@ func (c *cluster) reportFastFailover() {
 	case len(on) > 0 && len(off) > 0:
 		c.notef("fast failover is on for %s and off for %s; it works only if it is on for a majority of the nodes", on, off)
 	case len(on) > 0:
-		c.notef("fast failover is on: a crashed leader is replaced without waiting for Raft's timers")
+		c.notef("fast failover is on: a crashed leader is replaced without a timeout")
 	case c.supports(fastFailover):
-		flags := c.givenFlags // the suggested restart must not lose the other flags
-		if len(flags) == 0 {
-			s, _ := c.sharedSettings()
-			flags = s.flags
-		}
-		c.notef("fast failover is off, so elections wait for a timeout as in the Raft paper; turn it on with: %s",
-			c.restartWith(append(flags.without(fastFailover), "--fast-failover")))
+		c.notef("fast failover is off, as in the Raft paper; see: %s", c.command("help"))
 	default:
 		c.notef("fast failover is off: this version of leasehold does not support it")
 	}
