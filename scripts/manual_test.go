@@ -45,7 +45,7 @@ func TestManual_CommandsDriveTheClusterAndNeverWaitForAnElection(t *testing.T) {
 	c.do(t, "limit", "n1", "1", "n3").expect(t, 0)
 	c.do(t, "limit", "n1", "2").expect(t, 0, "n1 sends no entry above index 2 to n2 n3")
 	c.do(t, "limit", "leader", "3", "n2").expect(t, 0)
-	c.do(t, "isolate", "n2").expect(t, 0)
+	c.do(t, "isolate", "n2").expect(t, 0, "these cuts have ended: n1-n3\n")
 	status := c.do(t, "status")
 	status.expect(t, 0, "manual mode is on", "above index 2 to n3\n", "above index 3 to n2\n")
 	if active := c.status(t, "n1").Faults; len(active) != 3 || strings.Contains(status.text, "injected faults") {
@@ -147,7 +147,7 @@ func TestControl_SwitchesTheModeAndKeepsDataProgramsAndFlags(t *testing.T) {
 	c.run(t, "env", "LEASEHOLD="+link, "LEASEHOLD_SERVE_FLAGS=--max-waiters 9", "./cluster.sh", "restart", "n3").expect(t, 0)
 	c.commit(t, "kept", "n1", "n2", "n3")
 	want := map[string]string{"n1": c.commandLine(t, "n1"), "n2": c.commandLine(t, "n2"), "n3": c.commandLine(t, "n3")}
-	c.do(t, "isolate", "n2").expect(t, 0)
+	c.do(t, "isolate", "n2").expect(t, 0, "these cuts have ended: n1-n3\n")
 	c.do(t, "kill", "n3").expect(t, 0)
 
 	// A request that arrives second may be refused, or find its node gone.

@@ -224,9 +224,19 @@ func (c *cluster) partition(args []string) error {
 	if !split.exists() {
 		return failf("the list contains every node, so the other side would be empty. Name only one side, for example: %s", c.command("partition "+c.nodes[0]))
 	}
+	var ended []string // the links that are cut now, and that the partition does not cut
 	for _, node := range c.processes().running() {
-		if _, err := c.faults(node); err != nil {
+		active, err := c.faults(node)
+		if err != nil {
 			return failf("the network was not partitioned, because %s cannot inject faults: %s", node, reason(err))
+		}
+		for _, peer := range append(c.nodes.without(node).without(split.opposite(node)...), faults.Clients) {
+			cutsPeer := func(f wire.Fault) bool {
+				return f.Kind == faults.Cut && (f.Touches(peer, faults.In) || f.Touches(peer, faults.Out))
+			}
+			if slices.ContainsFunc(active, cutsPeer) {
+				ended = append(ended, min(node, peer)+"-"+max(node, peer))
+			}
 		}
 	}
 	if err := c.write(".partition", first.String()+"\n"); err != nil {
@@ -237,6 +247,9 @@ func (c *cluster) partition(args []string) error {
 	}
 	c.settle()
 	c.printf("partitioned the network: %s", split)
+	if slices.Sort(ended); len(ended) > 0 {
+		c.printf("a partition replaces all earlier cuts, so these cuts have ended: %s", strings.Join(slices.Compact(ended), ", "))
+	}
 	c.printf("clients can still reach every node; the partition lasts for 24 hours, or until you run: %s", c.command("heal"))
 	return nil
 }
