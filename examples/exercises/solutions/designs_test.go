@@ -3,6 +3,7 @@ package solutions_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"leasehold/internal/sample"
@@ -21,10 +22,16 @@ func TestOtherDesigns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		work := solution(t, filepath.Join(filepath.Dir(filepath.Dir(file)), "go"))
+		language, name, _ := strings.Cut(edits[0].File, "/")
+		work := solution(t, filepath.Join(filepath.Dir(filepath.Dir(file)), language))
 		applyEdits(t, filepath.Dir(work), edits)
-		sample.OneIn(t, "exercise-"+number, 3, index)
-		if r := check(t, number, work); r.Failure != nil {
+		args := []string{number, work}
+		if number == "5" { // the file N-STAGE.txt has one short stage
+			args = append([]string{"--stage", strings.TrimSuffix(name[2:], ".txt")}, args...)
+		} else {
+			sample.OneIn(t, "exercise-"+number, 3, index)
+		}
+		if r := check(t, args...); r.Failure != nil {
 			t.Errorf("a correct solution failed")
 		}
 	}, "right/*.txt")

@@ -3,32 +3,39 @@ package raftpuzzles
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"leasehold/utf8text"
 )
 
-const maxCommands, maxFileSize = 200, 256 << 10
-
-// command is one command of a solution. It has either args or a request.
+// command is one command of a solution. It has args, a request or a time to sleep.
 type command struct {
 	line int
 	text string
 	// args are arguments of leasehold, and begin with "cluster" or "fault".
 	args    []string
 	request *request
+	sleep   time.Duration
 	// node receives the fault or the request. It is an ID or "leader".
 	node string
+	// isConditional reports whether the command follows &&.
+	isConditional bool
+	// isTimed reports whether its effect ends by itself, so that the speed of the replay matters.
+	isTimed bool
 }
+
+// is reports whether c is the cluster command with this verb.
+func (c command) is(verb string) bool { return len(c.args) > 1 && c.args[1] == verb }
 
 // request is an HTTP request that a curl command describes.
 type request struct {
 	method, path, body string
-	follows            bool // whether redirects are followed
+	follows            bool          // whether redirects are followed
+	timeout            time.Duration // 0 if the client never gives up
 }
 
 // lineError says why a line is invalid, or why the cluster has refused it.
@@ -39,140 +46,136 @@ type lineError struct {
 
 func (e lineError) Error() string { return fmt.Sprintf("line %d: %s", e.line, e.cause) }
 
-func readCommands(file string) ([]command, error) {
-	switch info, err := os.Stat(file); {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, errors.New("the file does not exist")
-	case err != nil:
-		return nil, err
-	case !info.Mode().IsRegular():
-		return nil, errors.New("not a regular file")
-	case info.Size() > maxFileSize:
-		return nil, fmt.Errorf("the file is larger than %d KiB", maxFileSize>>10)
-	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	if text, err = utf8text.Plain(text); err != nil {
-		return nil, fmt.Errorf("the file %w", err)
-	}
-	return parseCommands(string(text))
-}
-
-var lineEnd = regexp.MustCompile(`\r\n|\r|\n`)
-
-func parseCommands(text string) (commands []command, err error) {
-	lines := lineEnd.Split(text, -1)
-	for i := 0; i < len(lines); i++ {
-		number := i + 1
-		parts := []string{strings.TrimPrefix(strings.TrimSpace(lines[i]), "$ ")} // without a prompt
-		for isContinued(parts[len(parts)-1]) && i+1 < len(lines) {
-			i++
-			parts[len(parts)-1] = strings.TrimSuffix(parts[len(parts)-1], `\`)
-			parts = append(parts, strings.TrimSpace(lines[i]))
-		}
-		line := strings.Join(parts, "")
-		c, err := parseLine(line, !slices.ContainsFunc(commands, isPlay))
-		if err != nil {
-			return nil, lineError{number, err.Error()}
-		}
-		if c == nil {
-			continue
-		}
-		if len(commands) == maxCommands {
-			return nil, lineError{number, fmt.Sprintf("a file may have at most %d commands", maxCommands)}
-		}
-		c.line, c.text = number, line
-		commands = append(commands, *c)
-	}
-	return commands, nil
-}
-
-func isContinued(line string) bool {
-	return strings.HasSuffix(line, `\`) && !strings.Contains(" "+line, " #")
-}
-
-// isPlay reports whether a command does more than stop the cluster, which precedes a wipe.
-func isPlay(c command) bool { return !slices.Equal(c.args, []string{"cluster", "stop"}) }
-
 var (
-	assignment            = regexp.MustCompile(`^\w+=`)
 	powerShellAssignments = regexp.MustCompile(`^(\$env:LEASEHOLD_CLUSTER_DIR=('[^']*')+; *)+`)
+	// prefix matches the words that may precede a program. Variables select the student's own cluster, which
+	// the replay does not use.
+	prefix = regexp.MustCompile(`^(\w+=|(time|sh|bash)$)`)
+
+	// The replay skips these programs and commands of leasehold. No read appends an entry or changes a role,
+	// not even a linearizable read.
+	harmless = strings.Fields("awk cat cd clear column cut date echo export grep head jq less ls more open printf pwd sed set sort tail tee tr true uniq wait watch wc xdg-open")
+	reads    = strings.Fields("get help inspect list log members requests status timeline trace version watch exercise grade --help -h --version -v")
 )
 
-// parseLine returns nil for a line that has no effect on the nodes. isFirst reports whether the play has
-// yet to begin.
-func parseLine(line string, isFirst bool) (*command, error) {
-	words, err := splitWords(powerShellAssignments.ReplaceAllString(line, ""))
+// parseLine returns the commands on a line that have an effect on the nodes.
+func parseLine(line string, number int) (all []command, err error) {
+	parts, err := splitLine(powerShellAssignments.ReplaceAllString(line, ""))
 	if err != nil {
 		return nil, err
 	}
-	// Variables select the student's own cluster, which the replay does not use.
-	if len(words) > 0 && words[0] == "export" {
-		return nil, nil
-	}
-	for ; len(words) > 0 && assignment.MatchString(words[0]); words = words[1:] {
-		if strings.HasPrefix(words[0], "LEASEHOLD_SERVER=") {
-			return nil, errors.New("select a node with --server instead of LEASEHOLD_SERVER")
+	for _, p := range parts {
+		commands, err := parseWords(p.words)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range commands {
+			if p.operator == "||" {
+				return nil, errors.New("no shell runs this file, so a command cannot follow ||")
+			}
+			c.line, c.text, c.isConditional = number, line, p.operator == "&&"
+			all = append(all, c)
 		}
 	}
+	return all, nil
+}
+
+func parseWords(words []string) ([]command, error) {
 	if len(words) == 0 {
 		return nil, nil
 	}
 	program, args := strings.TrimSuffix(words[0], ".exe"), words[1:]
 	isLeasehold := strings.HasSuffix(program, "leasehold") && len(args) > 0
 	switch {
+	case prefix.MatchString(words[0]) && (len(args) > 0 || strings.Contains(program, "=")):
+		commands, err := parseWords(args)
+		if strings.HasPrefix(program, "LEASEHOLD_SERVER=") && len(args) > 1 && args[1] == "fault" && !slices.Contains(args, "list") {
+			return nil, errors.New("select a node with --server instead of LEASEHOLD_SERVER")
+		}
+		return commands, err
+	case slices.Contains(harmless, program), slices.Contains(args, "json.tool"), slices.Contains(args, "--help"):
+		return nil, nil
 	case program == "curl":
 		return parseCurl(args)
-	case program == "wait" || program == "sleep": // the replay waits after every command
-		return nil, nil
-	case program == "make" && len(args) > 1 && args[0] == "build":
-		return parseCluster(args[1:], isFirst)
-	case program == "make" || strings.HasSuffix(program, "cluster.sh"):
-		return parseCluster(args, isFirst)
-	case isLeasehold && args[0] == "cluster":
-		return parseCluster(args[1:], isFirst)
-	case isLeasehold && args[0] == "fault":
+	case program == "sleep":
+		duration, err := parseSeconds(strings.Join(args, " "))
+		return []command{{sleep: max(duration, shortQuiet)}}, err // no command of a replay is faster
+	case program == "make":
+		return parseMake(args)
+	case strings.HasSuffix(program, "cluster.sh"):
+		return parseCluster(args)
+	case !isLeasehold:
+		return parseCluster(words) // as the help of the cluster command lists them
+	case args[0] == "cluster":
+		return parseCluster(args[1:])
+	case args[0] == "fault":
 		return parseFault(args[1:])
-	case isLeasehold && args[0] == "status":
+	case slices.Contains(reads, args[0]) && !slices.Contains(args, "remove"):
 		return nil, nil
-	case isLeasehold:
-		return nil, fmt.Errorf("the check cannot replay the leasehold command %q; send a client's request with curl, which never retries", utf8text.Clip(args[0]))
+	case slices.Contains(args, "get") && args[0] == "register", slices.Contains(args, "save") && args[0] == "snapshot":
+		return nil, nil
 	}
-	return parseCluster(words, isFirst) // as the help of the cluster command lists them
+	return nil, fmt.Errorf("the check cannot replay the leasehold command %q; send a client's request with curl, which never retries", utf8text.Clip(args[0]))
+}
+
+// parseSeconds parses a number of seconds, or a duration with its unit.
+func parseSeconds(text string) (time.Duration, error) {
+	if _, err := strconv.ParseFloat(text, 64); err == nil {
+		text += "s"
+	}
+	duration, err := time.ParseDuration(text)
+	if err != nil || duration < 0 {
+		return 0, fmt.Errorf("%q is not a duration such as 0.5, 2s or 1m", utf8text.Clip(text))
+	}
+	return min(duration, 24*time.Hour), nil // so that sums cannot overflow
+}
+
+// harmlessToMake matches the arguments of make that leave the cluster alone.
+var harmlessToMake = regexp.MustCompile(`^(build|status|help|exercise|submission|\d|-s|\w+=.*)$`)
+
+func parseMake(args []string) (commands []command, err error) {
+	for _, arg := range args {
+		if arg == "stop" || arg == "wipe" {
+			commands = append(commands, command{args: []string{"cluster", arg}})
+		} else if !harmlessToMake.MatchString(arg) {
+			return nil, fmt.Errorf("the check cannot replay the make target %q; it starts five nodes in manual mode itself", utf8text.Clip(arg))
+		}
+	}
+	return commands, nil
 }
 
 var (
-	clusterVerbs = []string{"timeout", "limit", "compact", "partition", "isolate", "heal", "kill", "start", "stop", "restart", "pause", "resume"}
-	nodeList     = regexp.MustCompile(`^,?((n[1-5]|leader|follower)(,|$))+$`)
-	number       = regexp.MustCompile(`^\d+$`)
+	clusterVerbs = []string{"timeout", "limit", "compact", "partition", "isolate", "heal", "kill", "start", "stop", "restart", "pause", "resume", "wipe"}
+	nodeList     = regexp.MustCompile(`^,?((n\d|leader|follower)(,|$))+$`)
+	number       = regexp.MustCompile(`^\d+(\.\d+)?$`)
 )
 
-func parseCluster(args []string, isFirst bool) (*command, error) {
-	if len(args) == 0 {
-		return nil, errors.New("the command is missing, for example: timeout n1")
+func parseCluster(args []string) ([]command, error) {
+	if len(args) == 0 || slices.Contains([]string{"status", "logs", "build", "help", "-h"}, args[0]) {
+		return nil, nil
 	}
-	verb := args[0]
-	switch {
-	case verb == "status" || verb == "logs" || verb == "build":
-		return nil, nil
-	case verb == "wipe" && isFirst: // the replay begins with a new cluster anyway
-		return nil, nil
-	case !slices.Contains(clusterVerbs, verb):
-		return nil, fmt.Errorf("the check cannot replay %q; it accepts curl, leasehold fault, and the cluster commands %s", utf8text.Clip(verb), strings.Join(clusterVerbs, ", "))
+	verb, c := args[0], command{args: append([]string{"cluster"}, args...)}
+	if !slices.Contains(clusterVerbs, verb) {
+		return nil, fmt.Errorf("the check cannot replay %q; it accepts curl, sleep, leasehold fault, and the cluster commands %s", utf8text.Clip(verb), strings.Join(clusterVerbs, ", "))
 	}
 	for i, arg := range args[1:] {
-		isIndex := verb == "limit" && i == 1
-		isSetup := (verb == "start" || verb == "restart") && (arg == "5" || arg == "--manual")
 		switch {
-		case isIndex && !number.MatchString(arg):
-			return nil, fmt.Errorf("%q is not a log index; write for example: limit n1 4 n2,n3", utf8text.Clip(arg))
-		case !isIndex && !isSetup && !nodeList.MatchString(arg):
+		case verb == "limit" && i == 1:
+			if !number.MatchString(arg) {
+				return nil, fmt.Errorf("%q is not a log index; write for example: limit n1 4 n2,n3", utf8text.Clip(arg))
+			}
+		case nodeList.MatchString(arg):
+		case verb == "pause" && i > 0:
+			if c.isTimed = true; !number.MatchString(arg) {
+				return nil, fmt.Errorf("%q is neither a node nor a number of seconds", utf8text.Clip(arg))
+			}
+		case verb != "start" && verb != "restart":
 			return nil, fmt.Errorf("%q is not a node; the nodes are n1 to n5", utf8text.Clip(arg))
+		case arg != "5" && arg != "--manual":
+			return nil, fmt.Errorf("the check cannot replay %q, because the puzzles use the nodes n1 to n5 in manual mode", utf8text.Clip(verb+" "+arg))
 		}
 	}
-	return &command{args: append([]string{"cluster"}, args...)}, nil
+	return []command{c}, nil
 }
 
 // faultFlags has the valid values of each flag that is passed on to "leasehold fault".
@@ -184,8 +187,8 @@ var faultFlags = map[string]*regexp.Regexp{
 
 var faultID = regexp.MustCompile(`^f\d+$`)
 
-// parseFault accepts only the faults whose effect does not depend on time. They last until they are healed.
-func parseFault(args []string) (*command, error) {
+// parseFault accepts only the faults whose effect depends neither on chance nor on the speed of messages.
+func parseFault(args []string) ([]command, error) {
 	if len(args) > 0 && args[0] == "list" {
 		return nil, nil
 	}
@@ -193,10 +196,7 @@ func parseFault(args []string) (*command, error) {
 		return nil, errors.New(`of "leasehold fault", the check can replay only cut, entry_limit and heal`)
 	}
 	kind := args[0]
-	c := &command{args: []string{"fault", kind}}
-	if kind != "heal" {
-		c.args = append(c.args, "--for", "24h")
-	}
+	c, duration := command{args: []string{"fault", kind}}, 24*time.Hour
 	for rest := args[1:]; len(rest) > 0; rest = rest[1:] {
 		if kind == "heal" && faultID.MatchString(rest[0]) {
 			c.args = append(c.args, rest[0])
@@ -207,25 +207,30 @@ func parseFault(args []string) (*command, error) {
 			rest = rest[1:]
 			value = rest[0]
 		}
+		var err error
 		switch valid := faultFlags[flag]; {
 		case flag == "--for":
+			duration, err = parseSeconds(value)
 		case flag == "--server":
-			var err error
-			if c.node, _, err = parseAddress(value); err != nil {
-				return nil, err
-			}
+			c.node, _, err = parseAddress(value)
 		case valid != nil && valid.MatchString(value):
 			c.args = append(c.args, flag, value)
 		default:
-			return nil, fmt.Errorf("the check cannot replay the flag %q with the value %q", utf8text.Clip(flag), utf8text.Clip(value))
+			err = fmt.Errorf("the check cannot replay the flag %q with the value %q", utf8text.Clip(flag), utf8text.Clip(value))
 		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if kind != "heal" {
+		c.args, c.isTimed = append(c.args, "--for", duration.String()), duration < time.Hour
 	}
 	namesNoNode := c.node == "" || c.node == "leader"
 	if namesNoNode && slices.Equal(c.args, []string{"fault", "heal"}) {
-		return &command{args: []string{"cluster", "heal"}}, nil
+		return []command{{args: []string{"cluster", "heal"}}}, nil
 	}
 	if c.node == "" {
 		return nil, errors.New("a fault applies to one node; select it with --server")
 	}
-	return c, nil
+	return []command{c}, nil
 }

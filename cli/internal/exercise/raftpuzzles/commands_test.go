@@ -1,6 +1,7 @@
 package raftpuzzles
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,34 +18,42 @@ func read(t *testing.T, text string) (string, error) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	commands, err := readCommands(file)
+	s, err := readSolution(file)
 	var all []string
-	for _, c := range commands {
+	for _, c := range s.commands {
 		text := strings.Join(c.args, " ")
 		if c.request != nil {
 			text = fmt.Sprint(*c.request)
+		} else if c.sleep > 0 {
+			text = "sleep " + c.sleep.String()
 		}
 		all = append(all, strings.TrimSpace(c.node+" "+text))
 	}
-	return strings.Join(all, "; "), err
+	return strings.Join(all, "; "), cmp.Or(err, s.checkLimits(), s.invalid)
 }
 
 func TestReadCommands_AcceptsCommandsAsTheyArePrinted(t *testing.T) {
 	for text, want := range map[string]string{
-		"timeout n1 # a comment \\\nsleep 5\nheal":      "cluster timeout n1; cluster heal",
-		"make stop\nmake wipe\nstart":                   "cluster stop; cluster start",
+		"timeout n1 # a comment \\\nsleep 5\nheal":      "cluster timeout n1; sleep 5s; cluster heal",
+		"make stop\nmake wipe\nstart":                   "cluster stop",
 		"timeout n1":                                    "cluster timeout n1",
 		"$ ./scripts/cluster.sh limit n1 4 n2,n3 # why": "cluster limit n1 4 n2,n3",
 		"LEASEHOLD_CLUSTER_DIR='/a b' bin/leasehold cluster kill leader follower": "cluster kill leader follower",
 		`$env:LEASEHOLD_CLUSTER_DIR='C:\a'; .\bin\leasehold.exe cluster heal`:     "cluster heal",
-		"make build wipe\nscripts/cluster.sh start 5 --manual\nmake status":       "cluster start 5 --manual",
-		"leasehold fault cut --peers n2 --for 5s --server 127.0.0.1:9003":         "n3 fault cut --for 24h --peers n2",
+		"make build wipe\nscripts/cluster.sh start 5 --manual\nmake status\nheal": "cluster start 5 --manual; cluster heal",
+		"leasehold fault cut --peers n2 --for 5s --server 127.0.0.1:9003":         "n3 fault cut --peers n2 --for 5s",
 		"leasehold fault heal f2 --server=https://example.org/nodes/n4":           "n4 fault heal f2",
 		"leasehold fault heal": "cluster heal",
-		`curl -sS localhost:8100/nodes/n2/v1/acquire -d '{"holder":"#'\''$"}' &`: `n2 {POST /v1/acquire {"holder":"#'$"} false}`,
-		"curl -sSL --noproxy '*' http://127.0.0.1:8001/v1/release \\\n  -d {}":   "n1 {POST /v1/release {} true}",
-		`curl "127.0.0.1:8100/v1/leases/a/b?consistency=stale"`:                  "leader {GET /v1/leases/a/b?consistency=stale  true}",
-		"curl -X POST 127.0.0.1:8005/v1/timeout":                                 "n5 {POST /v1/timeout  false}",
+		`curl -sS localhost:8100/nodes/n2/v1/acquire -d '{"holder":"#'\''$"}' &`:                           `n2 {POST /v1/acquire {"holder":"#'$"} false 0}`,
+		"curl -sSL --noproxy '*' http://127.0.0.1:8001/v1/release \\\n  -d {}":                             "n1 {POST /v1/release {} true 0}",
+		"curl -sLm1.5 -XPOST 127.0.0.1:8100/v1/acquire -d'{\n\"a\":1\n}' 2>&1 | jq .code":                  `leader {POST /v1/acquire {"a":1} true 1500000000}`,
+		"make stop wipe && start 5 --manual; pause n1 30 >/dev/null || true":                               "cluster start 5 --manual; cluster pause n1 30",
+		"kill n1\nmake wipe\nkill n2\nmake wipe\nstart 5 --manual":                                         "cluster kill n2",
+		"sleep 0.5; sleep 2s; sleep 1m":                                                                    "sleep 500ms; sleep 2s; sleep 1m0s",
+		"clear; cd ..; echo 'heal'; make build status; make exercise N=5":                                  "",
+		"bin/leasehold get a\nLEASEHOLD_SERVER=x leasehold members\nleasehold register get a":              "",
+		"curl --retry 3 example.org/metrics | grep -c raft > out.txt\ncurl -X GET 127.0.0.1:8001/v1/trace": "",
+		"curl -X POST 127.0.0.1:8005/v1/timeout":                                                           "n5 {POST /v1/timeout  false 0}",
 	} {
 		if got, err := read(t, text); got != want || err != nil {
 			t.Errorf("%s\ngot %q and the error %v, want %q", text, got, err, want)
@@ -75,23 +84,27 @@ func TestReadCommands_IgnoresHowAnEditorSavesTheFile(t *testing.T) {
 
 func TestReadCommands_NamesTheLineAndTheCause(t *testing.T) {
 	for line, want := range map[string]string{
-		"timeout n6":          `"n6" is not a node`,
-		"limit n1 n2":         `"n2" is not a log index`,
-		"pause n1 5":          `"5" is not a node`,
-		"restart --no-manual": `"--no-manual" is not a node`,
-		"make wipe":           `cannot replay "wipe"`,
-		"rm -r data":          `cannot replay "rm"`,
-		"timeout $(echo n1)":  "no shell runs this file",
-		"heal; heal":          "must be one command",
-		"heal && heal":        "must be one command",
+		"timeout one":                 `"one" is not a node`,
+		"limit n1 n2":                 `"n2" is not a log index`,
+		"pause n1 5s":                 "number of seconds",
+		"restart --no-manual":         "in manual mode",
+		"make cluster":                `the make target "cluster"`,
+		"and n1 isn't a majority":     "begin it with #",
+		"sleep 1h":                    "at most 120 seconds",
+		"sleep -1":                    "not a duration",
+		"leasehold members remove n1": `command "members"`,
+		"rm -r data":                  `cannot replay "rm"`,
+		"timeout $(echo n1)":          "no shell runs this file",
+		"echo heal | sh":              `cannot replay "sh"`,
+		"heal || heal":                "cannot follow ||",
 		"LEASEHOLD_SERVER=x leasehold fault heal": "with --server",
 		"leasehold acquire a":                     "with curl",
 		"leasehold fault disk_full":               "only cut, entry_limit and heal",
 		"leasehold fault cut":                     "select it with --server",
 		"leasehold fault cut --ca x":              `flag "--ca"`,
-		"curl example.org/v1/acquire":             "does not name one node",
-		"curl 127.0.0.1:8001/v1/control":          `requests to "/v1/control"`,
-		"curl 127.0.0.1:8001/v1/log -d @x":        "reads no other file",
+		"curl example.org/v1/acquire -d {}":       "does not name one node",
+		"curl 127.0.0.1:8001/v1/control -d {}":    `requests to "/v1/control"`,
+		"curl 127.0.0.1:8001/v1/renew -d @x":      "reads no other file",
 		"curl 127.0.0.1:8001/v1/log -d '{":        "is not closed",
 		"curl 127.0.0.1:8001/v1/log -d ‘{}’":      "your editor",
 	} {
@@ -103,7 +116,7 @@ func TestReadCommands_NamesTheLineAndTheCause(t *testing.T) {
 }
 
 func TestReadCommands_RefusesWhatItCannotReplay(t *testing.T) {
-	if _, err := read(t, strings.Repeat("heal\n# a comment\n", maxCommands)); err != nil {
+	if _, err := read(t, strings.Repeat("heal\n# a comment\nsleep 0.5\n", maxCommands)); err != nil {
 		t.Errorf("%d commands were refused: %v", maxCommands, err)
 	}
 	for want, text := range map[string]string{
@@ -113,6 +126,39 @@ func TestReadCommands_RefusesWhatItCannotReplay(t *testing.T) {
 	} {
 		if _, err := read(t, text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want %q", err, want)
+		}
+	}
+}
+
+func TestParseSolution_SeparatesTheAnswerFromTheCommands(t *testing.T) {
+	const question = "# Your answer to the puzzle's question:"
+	const prose = "stop means that n1 can't commit,\nmake “sure” of it (5.4); start n2\n\nwait for a majority\ncurl doesn't retry\ntimeout n2 deposes it"
+	for text, want := range map[string]string{
+		"# Goal: x\n# why\nheal\n# done\n\n" + question + "\n#\n": "",
+		"# Goal: x\nheal\n# 200 OK, token 4\nbin/leasehold get a": "",
+		"heal\n" + question + "\n# A majority,\nand n1 has none.": "A majority,\nand n1 has none.",
+		"heal\n" + question + " A majority.\n#":                   "A majority.",
+		"heal\nMy answer: it's a majority":                        "it's a majority",
+		"# why\nheal\n# A majority,\nand n1 has none.":            "A majority,\nand n1 has none.",
+		question + "\n# A majority.\nheal\nmake status":           "A majority.",
+		"heal\n" + question + "\n" + prose:                        prose,
+	} {
+		if s := parseSolution(text); s.answer != want || len(s.commands) != 1 || s.isPartial {
+			t.Errorf("%s\ngot %+v, want one command and the answer %q", text, s, want)
+		}
+	}
+}
+
+func TestParseSolution_NoticesThatAnInvalidLineCouldEndALease(t *testing.T) {
+	for text, want := range map[string]bool{
+		"Nobody can release it.":     false,
+		"scripts/cluster.sh stauts":  false,
+		"scripts/cluster.sh x\nheal": true,
+		"Oops\nsleep 1d":             true,
+		"# Answer:\nbin/leasehold release --holder alice --token 4 a": true,
+	} {
+		if s := parseSolution("heal\n" + text); s.invalid == nil || s.isPartial != want {
+			t.Errorf("%s\ngot %+v, want an invalid line and isPartial = %v", text, s, want)
 		}
 	}
 }

@@ -35,20 +35,33 @@ func twoLeaders(h history) (bool, string) {
 	return false, fmt.Sprintf("When %s won term %d, every earlier leader had crashed or learned of a higher term.", latest.id, latest.term)
 }
 
+// unknownButGranted looks for a grant that was made while its client could not know of it. A retry may
+// confirm that grant afterwards.
 func unknownButGranted(h history) (bool, string) {
 	now := h.last()
 	report := "No acquire got the response 504 outcome_unknown."
 	if len(h.wins()) == 0 {
 		report += " " + noElection
 	}
-	for _, e := range now.unknown {
-		isGrant := func(l wire.Lease) bool { return l.RequestID == e.problem.RequestID }
-		if i := slices.IndexFunc(now.leases, isGrant); i >= 0 {
-			l := now.leases[i]
+	for i, e := range now.responses {
+		if !e.isAcquire() || !e.isUnknown {
+			continue
+		}
+		held := slices.IndexFunc(now.leases, func(l wire.Lease) bool { return identify(l.Name, l.Holder, l.RequestID) == e.identity })
+		told := slices.IndexFunc(now.responses, func(o *exchange) bool { return o.isGranted && o.identity == e.identity })
+		report = fmt.Sprintf("The acquire of line %d got 504 outcome_unknown, but ", e.line)
+		switch {
+		case held < 0:
+			report += fmt.Sprintf("that request holds no lease in the end. The committed entries end at index %d: "+
+				"its entry is not among them, or was refused, or its lease has ended.", len(now.committed))
+		case told >= 0 && told < i:
+			report += fmt.Sprintf("its client already knew of the grant, because line %d had got 200.", now.responses[told].line)
+		case told >= 0 && now.responses[told].isNewGrant:
+			report += fmt.Sprintf("the grant was made for the request of line %d, which got 200.", now.responses[told].line)
+		default:
+			l := now.leases[held]
 			return true, fmt.Sprintf("%q was told 504 outcome_unknown, and holds %q with token %d.", l.Holder, l.Name, l.Token)
 		}
-		report = fmt.Sprintf("The acquire of line %d got 504 outcome_unknown, but that request holds no lease in the end. "+
-			"The committed entries end at index %d: its entry is not among them, or was refused, or its lease has ended.", e.line, len(now.committed))
 	}
 	return false, report
 }

@@ -55,7 +55,7 @@ func (r *replay) observe() error {
 			return err
 		}
 	}
-	now.unknown = slices.Concat(now.unknown, r.noteResponses())
+	now.responses = slices.Concat(now.responses, r.noteResponses())
 	r.history = append(r.history, now)
 	return nil
 }

@@ -1,15 +1,17 @@
 // Package raftpuzzles checks exercise 5, in which a student reaches five states of Raft by hand.
 //
-// A solution is a text file of commands. The check parses the file (commands.go), replays it on a new
+// A solution is a text file of commands. The check parses the file (solution.go), replays it on a new
 // cluster in manual mode (replay.go), waits until the nodes have settled after each command (observe.go),
 // and looks for the goal in their states (goals.go).
 package raftpuzzles
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"leasehold/cli/internal/exercise"
 )
@@ -94,9 +96,12 @@ func stages() (all []exercise.Stage) {
 // check replays a file. A replay that has missed its goal on a stalled machine gives no verdict, because
 // a request may then have timed out, or a command may have overtaken a message.
 func (p puzzle) check(ctx context.Context, job *exercise.Job, file string) error {
-	commands, err := readCommands(filepath.Join(job.Dir, file))
+	s, err := readSolution(filepath.Join(job.Dir, file))
+	if err = cmp.Or(err, s.checkLimits()); err == nil && len(s.commands) == 0 {
+		err = cmp.Or(s.invalid, errors.New("the file has no commands that change the cluster"))
+	}
 	if err != nil {
-		return &exercise.Failure{Explanation: fmt.Sprintf("%s: %v.", file, err)}
+		return &exercise.Failure{Explanation: fmt.Sprintf("%s: %v.", file, err), Hint: p.hint}
 	}
 	r, err := startReplay(ctx, job)
 	if err != nil {
@@ -105,11 +110,13 @@ func (p puzzle) check(ctx context.Context, job *exercise.Job, file string) error
 	defer r.stop()
 
 	period := job.Machine.Begin()
-	reached, report, err := p.play(r, commands)
-	if refused, ok := errors.AsType[lineError](err); ok {
-		report = fmt.Sprintf("%s: %v.", file, refused)
-	} else if err != nil {
+	refused, err := p.play(r, s.commands)
+	if err != nil {
 		return err
+	}
+	reached, report := p.goal(r.history)
+	if reached && p.atEnd && s.isPartial {
+		reached, report = false, "This goal must hold after the last command."
 	}
 	logs := r.history.last().table()
 	if reached {
@@ -120,25 +127,33 @@ func (p puzzle) check(ctx context.Context, job *exercise.Job, file string) error
 		job.Notef("%s", p.question)
 		return nil
 	}
-	if len(commands) == 0 {
-		report = file + " has no commands. " + report
-	} else if delays := period.Stalled(requestTimeout); delays != "" {
+	delays := period.Stalled(requestTimeout)
+	if slices.ContainsFunc(s.commands, func(c command) bool { return c.isTimed }) {
+		delays = period.Busy(requestTimeout)
+	}
+	if delays != "" {
 		return exercise.Inconclusive("the commands did not reach the goal, but " + delays)
+	}
+	if cause := cmp.Or(s.invalid, refused); cause != nil {
+		report = fmt.Sprintf("%s: %v. %s", file, cause, report)
 	}
 	return &exercise.Failure{Story: append(r.story(), logs...), Explanation: report, Hint: p.hint}
 }
 
-// play performs commands until the goal is reached, and returns the goal's last report.
-func (p puzzle) play(r *replay, commands []command) (reached bool, report string, err error) {
-	reached, report = p.goal(r.history)
+// play performs commands until the goal is reached. It returns the first command that the cluster has refused.
+func (p puzzle) play(r *replay, commands []command) (firstRefused, err error) {
+	var refused error
 	for _, c := range commands {
-		if reached && !p.atEnd {
+		if reached, _ := p.goal(r.history); reached && !p.atEnd {
 			break
 		}
-		if err := r.perform(c); err != nil {
-			return false, "", err
+		if last, ok := errors.AsType[lineError](refused); ok && last.line == c.line && c.isConditional {
+			continue
 		}
-		reached, report = p.goal(r.history)
+		if refused, err = r.perform(c); err != nil {
+			return nil, err
+		}
+		firstRefused = cmp.Or(firstRefused, refused)
 	}
-	return reached, report, nil
+	return firstRefused, nil
 }

@@ -53,7 +53,19 @@ type exchange struct {
 	command
 	done    chan struct{}
 	outcome string // such as "200 OK"
-	problem wire.Problem
+	// identity is that of the grant in the response, or of an acquire whose outcome is unknown.
+	identity                         identity
+	isUnknown, isGranted, isNewGrant bool
+}
+
+func (e *exchange) isAcquire() bool { return strings.HasPrefix(e.request.path, "/v1/acquire") }
+
+// identity is what makes two acquires the same request.
+type identity struct{ name, holder, requestID string }
+
+func identify(nameOrSlot, holder, requestID string) identity {
+	name, _, _ := strings.Cut(nameOrSlot, "~")
+	return identity{name, holder, requestID}
 }
 
 func startReplay(ctx context.Context, job *exercise.Job) (r *replay, err error) {
@@ -107,17 +119,20 @@ type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
-// perform performs a command, waits for its effects, and adds the resulting state to the history.
-func (r *replay) perform(c command) error {
-	r.lines = append(r.lines, fmt.Sprintf("line %d: %s", c.line, c.text))
-	err := r.begin(c)
+// perform performs a command, waits for its effects, and adds the resulting state to the history. If the
+// cluster refuses the command, the replay can continue, as a terminal does.
+func (r *replay) perform(c command) (refused, err error) {
+	if heading := fmt.Sprintf("line %d: %s", c.line, c.text); !slices.Contains(r.lines, heading) {
+		r.lines = append(r.lines, heading)
+	}
+	err = r.begin(c)
 	if message, ok := errors.AsType[refusal](err); ok {
-		return lineError{c.line, string(message)}
+		r.lines = append(r.lines, "    refused: "+string(message))
+		refused = lineError{c.line, string(message)}
+	} else if err != nil {
+		return nil, err
 	}
-	if err != nil {
-		return err
-	}
-	return r.observe()
+	return refused, r.observe()
 }
 
 func (r *replay) begin(c command) error {
@@ -125,6 +140,12 @@ func (r *replay) begin(c command) error {
 	switch {
 	case err != nil:
 		return err
+	case c.sleep > 0:
+		select {
+		case <-r.ctx.Done():
+		case <-time.After(c.sleep):
+		}
+		return r.ctx.Err()
 	case c.request != nil:
 		e := &exchange{command: c, done: make(chan struct{})}
 		r.pending = append(r.pending, e)
@@ -137,7 +158,12 @@ func (r *replay) begin(c command) error {
 	case c.args[0] == "fault":
 		c.args = slices.Concat(c.args[:2], []string{"--server", address}, c.args[2:])
 	}
-	_, err = r.run(r.ctx, c.args...)
+	output, err := r.run(r.ctx, c.args...)
+	for line := range strings.Lines(output) {
+		if strings.Contains(line, "earlier cuts") {
+			r.lines = append(r.lines, "    "+strings.TrimSpace(line))
+		}
+	}
 	return err
 }
 
@@ -177,6 +203,7 @@ func (r *replay) send(e *exchange, address string) {
 		return
 	}
 	client := *r.client
+	client.Timeout = e.request.timeout
 	if !e.request.follows {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
@@ -186,14 +213,24 @@ func (r *replay) send(e *exchange, address string) {
 	}
 	defer resp.Body.Close()
 	e.outcome = resp.Status
-	if resp.StatusCode >= 400 && json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&e.problem) == nil {
-		e.outcome = fmt.Sprintf("%d %s: %s", resp.StatusCode, e.problem.Code, e.problem.Detail)
+	body := json.NewDecoder(io.LimitReader(resp.Body, 1<<20))
+	var grant wire.Grant
+	var problem wire.Problem
+	switch {
+	case resp.StatusCode == http.StatusOK && body.Decode(&grant) == nil:
+		e.identity = identify(grant.Name, grant.Holder, grant.RequestID)
+		e.isGranted, e.isNewGrant = true, e.isAcquire() && !grant.Replayed
+	case resp.StatusCode >= 400 && body.Decode(&problem) == nil:
+		e.outcome = fmt.Sprintf("%d %s: %s", resp.StatusCode, problem.Code, problem.Detail)
+		var sent wire.AcquireRequest
+		_ = json.Unmarshal([]byte(e.request.body), &sent)                // the outcome of an invalid request is never unknown
+		e.identity = identify(sent.Name, sent.Holder, problem.RequestID) // the server may have generated the ID
+		e.isUnknown = problem.Code == "outcome_unknown"
 	}
 }
 
-// noteResponses adds the responses that have arrived to the story, and returns the acquires among
-// them whose outcome is unknown.
-func (r *replay) noteResponses() (unknown []*exchange) {
+// noteResponses adds the responses that have arrived to the story, and returns their requests.
+func (r *replay) noteResponses() (ended []*exchange) {
 	r.pending = slices.DeleteFunc(r.pending, func(e *exchange) bool {
 		select {
 		case <-e.done:
@@ -201,12 +238,10 @@ func (r *replay) noteResponses() (unknown []*exchange) {
 			return false
 		}
 		r.lines = append(r.lines, fmt.Sprintf("    the request of line %d got %s", e.line, e.outcome))
-		if strings.HasPrefix(e.request.path, "/v1/acquire") && e.problem.Code == "outcome_unknown" {
-			unknown = append(unknown, e)
-		}
+		ended = append(ended, e)
 		return true
 	})
-	return unknown
+	return ended
 }
 
 // story returns the commands and the responses so far. Without --verbose, it returns only the latest.

@@ -17,7 +17,7 @@ type state struct {
 	nodes     [nodeCount]node
 	committed []uint64     // the terms of the entries that any node has known to be committed
 	leases    []wire.Lease // the leases that the committed entries leave
-	unknown   []*exchange  // the acquires that got the response outcome_unknown
+	responses []*exchange  // the requests that have ended, in that order
 }
 
 // node is the state of one node. A node that is down keeps the state in which it was last seen.

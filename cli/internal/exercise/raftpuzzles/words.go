@@ -7,18 +7,25 @@ import (
 	"unicode"
 )
 
-// splitWords splits a line into words as a POSIX shell does. It understands quotes, backslashes and
-// comments, ignores a final &, and refuses all other syntax of a shell.
-func splitWords(line string) (words []string, err error) {
+// part is one of the commands on a line.
+type part struct {
+	operator string // what separates it from the previous part, such as "&&"
+	words    []string
+}
+
+// splitLine splits a line into commands and words as a POSIX shell does. It understands quotes, backslashes,
+// comments and the operators between commands, ignores where the output goes, and refuses all other syntax.
+func splitLine(line string) ([]part, error) {
+	parts := []part{{}}
 	var word strings.Builder
 	var quote rune // the quote that is open, or 0
-	var inWord, escaped, ended bool
+	var inWord, escaped, redirected bool
 	endWord := func() {
-		if inWord {
-			words = append(words, word.String())
+		if last := &parts[len(parts)-1]; inWord && !redirected {
+			last.words = append(last.words, word.String())
 		}
 		word.Reset()
-		inWord = false
+		inWord, redirected = false, redirected && !inWord
 	}
 	for _, r := range line {
 		switch {
@@ -38,11 +45,19 @@ func splitWords(line string) (words []string, err error) {
 		case unicode.IsSpace(r):
 			endWord()
 		case r == '#' && !inWord:
-			return words, nil
-		case ended || strings.ContainsRune(";|<>()", r):
-			return nil, errors.New("no shell runs this file, so a line must be one command without pipes or redirections")
-		case r == '&':
-			ended = true
+			return parts, nil
+		case strings.ContainsRune("<()", r):
+			return nil, errors.New("no shell runs this file, so it cannot use < or parentheses")
+		case r == '>':
+			inWord = inWord && word.String() != "1" && word.String() != "2" // a file descriptor
+			endWord()
+			redirected = true
+		case r == '&' && redirected && !inWord: // as in 2>&1
+		case strings.ContainsRune(";&|", r):
+			if endWord(); len(parts[len(parts)-1].words) > 0 {
+				parts = append(parts, part{})
+			}
+			parts[len(parts)-1].operator += string(r)
 		case r == '\'' || r == '"':
 			quote, inWord = r, true
 		case strings.ContainsRune("‘’“”–—", r):
@@ -56,5 +71,5 @@ func splitWords(line string) (words []string, err error) {
 		return nil, fmt.Errorf("the quote %c is not closed", quote)
 	}
 	endWord()
-	return words, nil
+	return parts, nil
 }
