@@ -81,7 +81,12 @@ func gradeAsCSV(t *testing.T, code int, args ...string) (rows [][]string, stderr
 	t.Helper()
 	r := run(t, "", append([]string{"grade", "--csv"}, args...)...)
 	rows, err := csv.NewReader(strings.NewReader(r.stdout)).ReadAll()
-	const header = "student,labs_completed,predictions_right,predictions_made,exercise_1,exercise_2,exercise_3,exercise_4,total,exercises_verified,problems,exercise_5"
+	header := "student,labs_completed,predictions_right,predictions_made,exercise_1,exercise_2,exercise_3,exercise_4,total,exercises_verified,problems,exercise_5"
+	if slices.Contains(args, "--run") || slices.Contains(args, "--exercise=5") {
+		for _, puzzle := range []string{"two_leaders", "unknown", "three_terms", "lost_entry", "shortest_log"} {
+			header += "," + puzzle + "_verdict," + puzzle + "_answer"
+		}
+	}
 	if err != nil || r.code != code || len(rows) == 0 || strings.Join(rows[0], ",") != header {
 		t.Fatalf("grade --csv returned %+v (CSV error %v), want exit code %d and the header %s", r, err, code, header)
 	}
@@ -89,7 +94,7 @@ func gradeAsCSV(t *testing.T, code int, args ...string) (rows [][]string, stderr
 }
 
 // The columns of the CSV that the tests read.
-const studentColumn, totalColumn, problemsColumn = 0, 8, 10
+const studentColumn, totalColumn, problemsColumn, firstVerdictColumn = 0, 8, 10, 12
 
 func TestGrade_GradesEverySubmissionOfAClass(t *testing.T) {
 	type files = map[string]string
@@ -164,12 +169,60 @@ func TestGrade_RunIgnoresSubmittedResults(t *testing.T) {
 	}
 	rows, stderr := gradeAsCSV(t, 1, "--run", cheater)
 	const problems = "exercises/1-fenced-store/go: Your code does not compile. | 1-fenced-store: the submitted result claims 25 points, but the code earns 0"
-	if !slices.Equal(rows[0][totalColumn:], []string{"0", "true", problems, "0"}) || !strings.Contains(stderr, "executes the students' code") {
+	if !slices.Equal(rows[0][totalColumn:firstVerdictColumn], []string{"0", "true", problems, "0"}) || !strings.Contains(stderr, "executes the students' code") {
 		t.Errorf("with --run: got %q and stderr %q, want 0 verified points and a warning", rows[0], stderr)
+	}
+}
+
+// These files have no commands, so no cluster starts. The tests in examples/exercises/solutions grade solved puzzles.
+func TestGrade_ShowsEachAnswerAsText(t *testing.T) {
+	const question = "# Your answer to the puzzle's question:\n"
+	long := strings.Repeat("majority ", 2000)
+	dir := results(t, "alice", map[string]string{
+		"1-two-leaders (1).txt": question + "# =1+1\x1b[2J\u009b\nbob  unknown  passed\n" + long,
+		"2-unknown.txt":         question + "#\n",
+		"3-three-terms (1).txt": "", "3-three-terms (2).txt": "",
+		"4-lost-entry.txt": question + "First.", "4-lost-entry (1).txt": question + "Second.",
+	})
+	rows, stderr := gradeAsCSV(t, 1, "--exercise=5", dir)
+	want := []string{"failed", "'=1+1 [2J  bob  unknown  passed " + strings.TrimSpace(long), "failed", "", "failed", "", "failed", "First.", "failed", ""}
+	if got := rows[0][firstVerdictColumn:]; !slices.Equal(got, want) {
+		t.Errorf("got the verdicts and answers %.60q, want %.60q", got, want)
+	}
+	for _, problem := range []string{"unknown: the answer is missing", `(2).txt"] are ambiguous`, "only 4-lost-entry.txt was checked", "5-shortest-log.txt: file does not exist"} {
+		if !strings.Contains(rows[0][problemsColumn], problem) {
+			t.Errorf("the problems %q lack %q", rows[0][problemsColumn], problem)
+		}
+	}
+	if strings.Contains(stderr, "sandbox") || !strings.Contains(stderr, "alice: exercise 5") {
+		t.Errorf("got stderr %q, want progress and no warning", stderr)
+	}
+	for _, format := range []string{"--json", "--json=false"} {
+		text := run(t, "", "grade", "--exercise=5", format, dir).stdout
+		if strings.Count(text, "majority") != 2000 || strings.ContainsAny(text, "\x1b\u009b") || strings.Contains(text, "\nbob") {
+			t.Errorf("%s must print the whole answer, without control characters or rows of its own:\n%.900s", format, text)
+		}
+	}
+	gradeAsCSV(t, 0, "--run", dir) // scripts rely on this exit code
+}
+
+func TestGrade_OneExerciseIgnoresTheRestAndChecksTheClaim(t *testing.T) {
+	dir := results(t, "alice", map[string]string{
+		"labs/a.json": passedLab, "exercises/a.json": storeResult(6), "exercises/1-fenced-store/go/main.go": "not Go",
+		"exercises/b.json": `{"exercise":"5-raft-puzzles","stages_passed":5,"stages":5}`,
+		"exercises/5-raft-puzzles/commands/1-two-leaders.txt": "",
+	})
+	rows, stderr := gradeAsCSV(t, 1, "--exercise=5", dir)
+	if rows[0][totalColumn] != "0" || !strings.Contains(stderr, "claims 25 points, but the code earns 0") || strings.Contains(stderr, "exercise 1") {
+		t.Errorf("got %q and stderr %q, want no points, a refuted claim and no check of exercise 1", rows[0], stderr)
+	}
+	if rows, _ := gradeAsCSV(t, 0, "--exercise=1", dir); rows[0][totalColumn] != "25" {
+		t.Errorf("got %q, want only the 25 points of exercise 1", rows[0])
 	}
 }
 
 func TestGrade_RejectsInvalidCommandLines(t *testing.T) {
 	run(t, "", "grade").expect(t, 2, "", "the DIR with a student's results is missing")
+	run(t, "", "grade", "--exercise", "6", "alice").expect(t, 2, "", "there is no exercise 6")
 	run(t, "", "grade", "--csv", "--json", "alice").expect(t, 2, "", "cannot be combined")
 }

@@ -35,6 +35,10 @@ type Exercise struct {
 	// the errors of a stage.
 	Prepare func(context.Context, *Job) error
 	Stages  []Stage
+	// Answer returns the written answer to a stage's question, and any problem with the stage's file. The
+	// error wraps [fs.ErrNotExist] if dir has no such file. Only an exercise whose solutions are text that
+	// is never executed has this function, and can be checked with [Exercise.Review].
+	Answer func(dir, stage string) (string, error)
 }
 
 // Stage is one step of a check.

@@ -17,6 +17,8 @@ type Result struct {
 	// FailedStage is empty if no stage failed, or if the work could not be prepared.
 	FailedStage string   `json:"failed_stage,omitempty"`
 	Failure     *Failure `json:"failure,omitempty"`
+	// Answers has one item for each stage. Only [Exercise.Review] sets it.
+	Answers []Answer `json:"answers,omitempty"`
 }
 
 // Verdict is the outcome of a stage or of a whole check. The labs use the same words.

@@ -1,8 +1,10 @@
 package grade
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"leasehold/cli/internal/exercise"
@@ -50,15 +52,15 @@ func (s *Student) reportInconclusive() {
 }
 
 // readExercises counts the results that the student has submitted.
-func (s *Student) readExercises(sub submission) {
+func (g Grader) readExercises(s *Student, sub submission) {
 	for _, file := range sub.jsonFiles(exerciseResultDirs) {
-		if err := s.readExercise(sub, file); err != nil {
+		if err := g.readExercise(s, sub, file); err != nil {
 			s.problem(fmt.Errorf("%s: %w", file, err))
 		}
 	}
 }
 
-func (s *Student) readExercise(sub submission, file string) error {
+func (g Grader) readExercise(s *Student, sub submission, file string) error {
 	var r exercise.Result
 	if err := sub.readJSON(file, &r); err != nil {
 		return err
@@ -67,6 +69,10 @@ func (s *Student) readExercise(sub submission, file string) error {
 	if i < 0 {
 		return errors.New("not the result of an exercise")
 	}
+	if !g.Counts(r.Exercise) {
+		return nil
+	}
+	r.Answers = nil // only a check may report verdicts beside answers
 	if stages := s.Exercises[i].Stages; r.Stages != stages || r.Passed < 0 || int(r.Passed) > stages {
 		return fmt.Errorf("claims %d of %d stages, but the exercise has %d", r.Passed, r.Stages, stages)
 	}
@@ -77,9 +83,15 @@ func (s *Student) readExercise(sub submission, file string) error {
 // checkExercises checks the submitted code, and replaces the submitted results.
 func (g Grader) checkExercises(s *Student, sub submission) {
 	for i, e := range g.Exercises {
+		if !g.Counts(e.Name) {
+			continue
+		}
 		claimed := s.Exercises[i].Points
 		s.Exercises[i] = notSubmitted(e)
 		dirs := sub.solutions(e.Name)
+		if hasAnswerFiles(e, sub.dir) { // as the playground saves them
+			dirs = slices.Insert(dirs, 0, ".")
+		}
 		if len(dirs) > maxLanguages {
 			s.problem(fmt.Errorf("%s: only the first %d of %d directories were checked", e.Name, maxLanguages, len(dirs)))
 			dirs = dirs[:maxLanguages]
@@ -96,6 +108,24 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 		}
 		if points := s.Exercises[i].Points; points < claimed && len(s.Exercises[i].doubts) == 0 {
 			s.problem(fmt.Errorf("%s: the submitted result claims %d points, but the code earns %d", e.Name, claimed, points))
+		}
+		if g.Only != "" { // scripts that grade a whole course rely on its exit code
+			s.reportAnswers(s.Exercises[i].Answers)
+		}
+	}
+}
+
+func hasAnswerFiles(e exercise.Exercise, dir string) bool {
+	return e.Answer != nil && slices.ContainsFunc(e.Stages, func(stage exercise.Stage) bool {
+		_, err := e.Answer(dir, stage.Name)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
+
+func (s *Student) reportAnswers(answers []exercise.Answer) {
+	for _, a := range answers {
+		if a.Problem != "" || a.Text == "" {
+			s.problem(fmt.Errorf("%s: %s", a.Stage, cmp.Or(a.Problem, "the answer is missing")))
 		}
 	}
 }

@@ -4,6 +4,7 @@ package grade
 
 import (
 	"errors"
+	"fmt"
 
 	"leasehold/cli/internal/exercise"
 )
@@ -36,9 +37,14 @@ type Grader struct {
 	Exercises []exercise.Exercise
 	// ReadFile reads a result file.
 	ReadFile func(name string) ([]byte, error)
+	// Only is the name of the one exercise that counts. If it is empty, all labs and exercises count.
+	Only string
 	// Check checks the solution in a directory. If it is nil, the submitted results are trusted.
 	Check func(student string, e exercise.Exercise, dir string) exercise.Result
 }
+
+// Counts reports whether the exercise with this name is graded.
+func (g Grader) Counts(name string) bool { return g.Only == "" || g.Only == name }
 
 // Grade grades the submission in dir. Whatever cannot be graded earns no points and is listed in
 // [Student.Problems].
@@ -52,8 +58,10 @@ func (g Grader) Grade(dir string) Student {
 		s.problem(err)
 		return s
 	}
-	s.gradeLabs(sub)
-	s.readExercises(sub)
+	if g.Only == "" {
+		s.gradeLabs(sub)
+	}
+	g.readExercises(&s, sub)
 	if g.Check != nil {
 		g.checkExercises(&s, sub)
 	}
@@ -64,8 +72,10 @@ func (g Grader) Grade(dir string) Student {
 		s.Total += max(int(e.Points), 0)
 		empty = empty && !e.Submitted
 	}
-	if empty {
-		s.problem(errors.New("the directory contains no lab results and no exercise results; it must be the submission of one student"))
+	if empty && g.Only != "" {
+		s.problem(fmt.Errorf("the directory contains nothing of the exercise %s", g.Only))
+	} else if empty {
+		s.problem(errors.New("the directory contains no lab results and no exercise results; it must be the submission of one student, and files of the playground need --exercise 5"))
 	}
 	return s
 }

@@ -164,6 +164,22 @@ func TestReferences(t *testing.T) {
 	}, "go", "python", "commands")
 }
 
+func TestGradeReplaysThePuzzles(t *testing.T) {
+	dir := solution(t, "5-raft-puzzles/commands")
+	first := filepath.Join(dir, "1-two-leaders.txt")
+	writeFile(t, first, readFile(t, first)+"Only n2 has a majority.")
+	writeFile(t, filepath.Join(dir, "3-three-terms.txt"), "isolate n1\nisolate n2")
+	out, _ := exec.CommandContext(t.Context(), root+"/bin/leasehold", "grade", "--exercise", "5", "--json", dir).Output()
+	if bytes.Contains(out, []byte("inconclusive")) {
+		t.Skip("the check was inconclusive")
+	}
+	for _, want := range []string{`"total":20`, `"passed","answer":"Only n2 has a majority."`, "unknown: the answer is missing", "cuts have ended: n1-n3"} {
+		if !bytes.Contains(out, []byte(want)) {
+			t.Errorf("the grades lack %s:\n%s", want, out)
+		}
+	}
+}
+
 // wrongSolution is a file in a directory named wrong. README.md describes its format.
 type wrongSolution struct {
 	title  string

@@ -10,8 +10,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"leasehold/cli/internal/exercise"
 )
@@ -25,6 +28,7 @@ var Exercise = exercise.Exercise{
 	Independent: true,
 	Prepare:     func(context.Context, *exercise.Job) error { return nil },
 	Stages:      stages(),
+	Answer:      answer,
 }
 
 type puzzle struct {
@@ -81,21 +85,62 @@ var puzzles = []puzzle{
 }
 
 func stages() (all []exercise.Stage) {
-	for i, p := range puzzles {
-		file := fmt.Sprintf("%d-%s.txt", i+1, p.name)
+	for _, p := range puzzles {
 		all = append(all, exercise.Stage{
 			Name:  p.name,
 			About: p.about,
-			Check: func(ctx context.Context, job *exercise.Job) error { return p.check(ctx, job, file) },
+			Check: p.check,
 			Limit: maxCommands * 2 * responseTimeout,
 		})
 	}
 	return all
 }
 
+// findFile returns the name of a puzzle's file, to which a browser or a course's website may have added
+// something. Of several such files, it can choose only the file with the original name, and it returns an
+// error even then.
+func findFile(dir, puzzleName string) (string, error) {
+	number := 1 + slices.IndexFunc(puzzles, func(p puzzle) bool { return p.name == puzzleName })
+	original := fmt.Sprintf("%d-%s.txt", number, puzzleName)
+	entries, _ := os.ReadDir(dir) // an unreadable directory has no files
+	var found []string
+	for _, entry := range entries {
+		name := strings.ToLower(entry.Name())
+		if strings.Contains(name, strings.TrimSuffix(original, ".txt")) && strings.HasSuffix(name, ".txt") && name[0] != '.' {
+			found = append(found, entry.Name())
+		}
+	}
+	switch len(found) {
+	case 0:
+		return "", fmt.Errorf("%s: %w", original, fs.ErrNotExist)
+	case 1:
+		return found[0], nil
+	}
+	if slices.Contains(found, original) {
+		return original, fmt.Errorf("the files %q are ambiguous, and only %s was checked", found, original)
+	}
+	return "", fmt.Errorf("the files %q are ambiguous", found)
+}
+
+func answer(dir, puzzleName string) (string, error) {
+	file, ambiguity := findFile(dir, puzzleName)
+	if file == "" {
+		return "", ambiguity
+	}
+	if _, err := os.Readlink(filepath.Join(dir, file)); err == nil { // it could name any file of the instructor
+		return "", fmt.Errorf("%s is a symbolic link", file)
+	}
+	s, err := readSolution(filepath.Join(dir, file))
+	return s.answer, cmp.Or(err, ambiguity)
+}
+
 // check replays a file. A replay that has missed its goal on a stalled machine gives no verdict, because
 // a request may then have timed out, or a command may have overtaken a message.
-func (p puzzle) check(ctx context.Context, job *exercise.Job, file string) error {
+func (p puzzle) check(ctx context.Context, job *exercise.Job) error {
+	file, err := findFile(job.Dir, p.name)
+	if file == "" {
+		return &exercise.Failure{Explanation: err.Error() + "."}
+	}
 	s, err := readSolution(filepath.Join(job.Dir, file))
 	if err = cmp.Or(err, s.checkLimits()); err == nil && len(s.commands) == 0 {
 		err = cmp.Or(s.invalid, errors.New("the file has no commands that change the cluster"))
