@@ -265,11 +265,7 @@ type status struct {
 	CommitIndex   uint64 `json:"commit_index"`
 	LastIndex     uint64 `json:"last_index"`
 	SnapshotIndex uint64 `json:"snapshot_index"`
-	Faults        []struct {
-		Fault string
-		Index uint64
-		Peers []string
-	}
+	Faults        []struct{ Fault string }
 }
 
 // status reads /v1/status. It gives up quickly, because a paused node never responds.

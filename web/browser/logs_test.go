@@ -45,6 +45,13 @@ func strand(t *testing.T, leader *node, index uint64) {
 	waitForLastIndex(t, leader, index)
 }
 
+// selectFollower makes the Replicated log card show the leader's indexes for a follower.
+func (p *page) selectFollower(id string) {
+	p.t.Helper()
+	p.clickOn(".appends [data-node=" + id + "]")
+	p.waitFor("document.querySelector(%s)", ".log-row[data-node="+id+"] [data-mark=next]")
+}
+
 // checkLogs compares the Replicated log card with the nodes, and checks that its texts fit.
 func (p *page) checkLogs(c *cluster, state string) {
 	p.t.Helper()
@@ -91,8 +98,10 @@ func TestAppendPanel_ExplainsRejections(t *testing.T) {
 	c.acquire("a", "alice")
 	c.acquire("b", "alice")
 	p.waitForText(".appends [data-node=n5]", "A limit holds back the entries after 3")
-	p.waitFor(`document.querySelector('.log-row[data-node=n5] [data-mark=limit]')`)
 	p.checkLogs(c, "limit")
+	if details := p.texts(".logs :is([data-mark], .next, .match, .previous)"); len(details) > 0 {
+		t.Errorf("the logs show the details %q, although no follower is selected", details)
+	}
 
 	// Make the logs diverge as in Figure 7 of the Raft paper: n1 and n2 get entries that the final leader
 	// n4 does not have, and n5 lacks entries.
@@ -113,17 +122,27 @@ func TestAppendPanel_ExplainsRejections(t *testing.T) {
 		waitForLastIndex(t, n, 9)
 	}
 	for _, state := range []string{"repaired", "reloaded"} {
-		p.waitForText(".appends [data-node=n1]", "Earlier rejected prev 6, term 4: its entry 6 had term 2")
-		p.waitForText(".appends [data-node=n2]", "Earlier rejected prev 7, term 4: its entry 7 had term 3")
-		p.waitForText(".appends [data-node=n5]", "Earlier rejected prev 7, term 4: its log ended at 3")
 		p.waitForText(".logs .foot", "may skip a whole term")
-		p.checkLogs(c, state)
+		for id, rejection := range map[string]string{
+			"n1": "prev 6, term 4: its entry 6 had term 2", "n2": "prev 7, term 4: its entry 7 had term 3", "n5": "prev 7, term 4: its log ended at 3",
+		} {
+			p.selectFollower(id)
+			p.waitForText(".appends [data-node="+id+"]", "Earlier rejected "+rejection)
+			p.checkLogs(c, state+"-"+id)
+		}
 		p.navigate(n4.url)
 	}
 	p.waitForText(".appends", "Leader of term 5")
 	p.resize(375, 800)
+	p.selectFollower("n1")
 	p.checkWidth("the AppendEntries panel on a phone")
 	p.checkLogsFit("phone")
+
+	// checkLogs requires a colour for each of the terms 2 and 6.
+	p.resize(1366, 768)
+	c.run("timeout n3")
+	p.waitForText(".appends", "Leader of term 6")
+	p.checkLogs(c, "term-6")
 }
 
 func TestAppendPanel_ReplaysARejection(t *testing.T) {
@@ -133,7 +152,7 @@ func TestAppendPanel_ReplaysARejection(t *testing.T) {
 	waitForLastIndex(t, c.nodes[1], 4)
 	c.run("timeout n2")
 	waitForLastIndex(t, c.nodes[4], 6)
-	p.waitForText(".appends [data-node=n5]", "Earlier rejected prev 4, term 2: its log ended at 3")
+	p.waitForText(".logs .foot", "n5 rejected the request that follows entry 4 of term 2")
 	p.click("Replay last election")
 	p.waitForNoText(".time", "failover")
 	p.clickOn(".play")
@@ -151,6 +170,13 @@ func TestAppendPanel_ReplaysARejection(t *testing.T) {
 		p.waitFor(`document.querySelector(%s)`, ".log-row[data-node="+id+`] [data-mark=compared][data-index="4"] .stroke-bad`)
 	}
 	p.checkLogsFit("replay")
+
+	p.click("Back to live")
+	p.resize(375, 800)
+	p.click("Replay last election")
+	p.waitFor(`[...document.querySelectorAll('.node, .time')].map((e) => e.getBoundingClientRect()).every((box) => box.top >= 0 && box.bottom <= innerHeight + 1)`)
+	p.checkWidth("a replay on a phone")
+	p.saveThemes("phone-replay")
 }
 
 // This test follows Figure 8 of the Raft paper. The names "figure-8b" and so on refer to its panels.
@@ -226,6 +252,7 @@ func TestAppendPanel_WorksInAutomaticMode(t *testing.T) {
 	follower := c.others(leader)[0]
 	p := open(t, leader.url)
 	p.expectDown(follower)
+	p.selectFollower(follower.ID)
 	p.waitForText(".appends [data-node="+follower.ID+"] .match", fmt.Sprint(token))
 	p.checkLogs(c, "automatic")
 	follower.kill()

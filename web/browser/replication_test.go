@@ -20,6 +20,7 @@ type shownLogs struct {
 			Index       uint64
 			Text        []string
 			Uncommitted bool
+			Colour      string
 		}
 		Marks []struct {
 			Name  string
@@ -33,20 +34,15 @@ type shownLogs struct {
 type shownExchange struct{ Node, Verdict, Previous, Note, Next, Match string }
 
 // readLogs is a JavaScript expression that returns a shownLogs.
-//
-// While a scenario replays Figure 7 or 8 of the Raft paper, each cell shows the term that its entry has in
-// the paper. readLogs then returns the real term from the data-term attribute, so that it can be compared
-// with the node's log. checkFigure in scripted_test.go checks the displayed terms against the paper.
 const readLogs = `(() => {
   const all = (e, selector) => [...e.querySelectorAll(selector)];
   const text = (e, selector) => all(e, selector).map((one) => one.textContent).join(' ');
-  const isFigure = text(document, '.logs .foot').startsWith('Numbered as in the paper'); // Figure 7 or 8
   return {
     Rows: all(document, '.log-row').map((row) => ({
       Node: row.dataset.node, Old: row.matches('.old'), Commit: text(row, '.commit'), Snapshot: text(row, '.snapshot text'),
       Cells: all(row, '.cell').map((e) => ({
-        Index: Number(e.dataset.index), Text: all(e, 'text').map((one, i) => (isFigure && i === 0 ? e.dataset.term : one.textContent)),
-        Uncommitted: e.matches('.uncommitted'),
+        Index: Number(e.dataset.index), Text: all(e, 'text').map((one) => one.textContent),
+        Uncommitted: e.matches('.uncommitted'), Colour: getComputedStyle(e.querySelector('text')).fill,
       })),
       Marks: all(row, '[data-mark]').map((e) => ({ Name: e.dataset.mark, Index: Number(e.dataset.index) })),
     })),
@@ -188,9 +184,12 @@ func (s shownLogs) compareRows(nodes map[string]nodeData) error {
 	var c comparison
 	labels := map[string]string{"noop": "no-op", "configuration": "config", "renew-many": "renew*"}
 	first := ^uint64(0) // the lowest index on the screen
+	terms := make(map[string]string) // by colour
 	for _, row := range s.Rows {
-		if len(row.Cells) > 0 {
-			first = min(first, row.Cells[0].Index)
+		for _, cell := range row.Cells {
+			first = min(first, cell.Index)
+			terms[cell.Colour] = cmp.Or(terms[cell.Colour], cell.Text[0])
+			c.equal("the term with the colour "+cell.Colour, cell.Text[0], terms[cell.Colour])
 		}
 	}
 	for _, row := range s.Rows {
@@ -256,23 +255,12 @@ func (s shownLogs) comparePanel(nodes map[string]nodeData) error {
 			continue
 		}
 		c.exchange(row, sender, term, nodes)
-		want := map[string]any{"next": row.Next, "match": row.Match, "compared": numbers(row.Previous)[0], "limit": nodes[sender].limit(row.Node)}
+		want := map[string]any{"next": row.Next, "match": row.Match, "compared": numbers(row.Previous)[0]}
 		for _, mark := range s.Rows[i].Marks {
 			c.equal(fmt.Sprintf("the mark %q of %s", mark.Name, row.Node), mark.Index, want[mark.Name])
 		}
 	}
 	return errors.Join(c...)
-}
-
-// limit returns the index of the node's latest entry_limit fault that applies to the peer, or 0 if there
-// is none. This injected fault keeps the node from sending the peer any entry above that index.
-func (s status) limit(peer string) (index uint64) {
-	for _, f := range s.Faults {
-		if f.Fault == "entry_limit" && (len(f.Peers) == 0 || slices.Contains(f.Peers, peer)) {
-			index = f.Index
-		}
-	}
-	return index
 }
 
 // exchange compares a row of the AppendEntries panel with the traces of the leader and the follower.
@@ -285,7 +273,8 @@ func (c *comparison) exchange(row shownExchange, sender string, term uint64, nod
 	}
 	// A node keeps only its latest trace records. If the leader's trace is incomplete, the UI may still
 	// remember the lost records, or it may have missed them too and show "?".
-	known := func(shown string) bool { return leader.complete || shown != "?" }
+	isDetailed := row.Next != ""
+	known := func(shown string) bool { return isDetailed && (leader.complete || shown != "?") }
 	accepted, ok := response(func(r traceRecord) bool { return r.Success && r.RPC != "heartbeat" })
 	if (ok || leader.complete) && known(row.Match) {
 		c.equal("matchIndex of "+row.Node, row.Match, accepted.LogIndex+accepted.Entries)
@@ -315,6 +304,9 @@ func (c *comparison) exchange(row shownExchange, sender string, term uint64, nod
 	}
 	if !wasRejected {
 		c.holds(!(row.Verdict == "Rejected" || strings.Contains(row.Note, "rejected prev")), "%s has rejected nothing, but its row is %+v", row.Node, row)
+		return
+	}
+	if !isDetailed {
 		return
 	}
 	receipt, ok := nodes[row.Node].last(func(r traceRecord) bool {

@@ -62,22 +62,6 @@ func (s *student) shifted(text string) string {
 	})
 }
 
-// realNumbers rewrites texts such as "entry 2 (14)", in which the guide shows a number from the Raft
-// paper followed by the real number. It keeps only the real number.
-func realNumbers(text string) string {
-	return regexp.MustCompile(`\d+ \((\d+)\)`).ReplaceAllString(text, "$1")
-}
-
-// checkFigure checks that a node's row begins with the given terms, which are taken from a figure of
-// the Raft paper.
-func (s *student) checkFigure(id string, terms ...string) {
-	s.t.Helper()
-	got := eval[[]string](s.page, `[...document.querySelectorAll(%s)].map((cell) => cell.querySelector('text').textContent)`, ".log-row[data-node="+id+"] .cell")
-	if len(got) < len(terms) || !slices.Equal(got[:len(terms)], terms) {
-		s.t.Errorf("the row of %s shows the terms %q, want the paper's %q first", id, got, terms)
-	}
-}
-
 // step calls predict, and then continues to the next step of the scenario.
 func (s *student) step(name, choice string, want ...string) {
 	s.t.Helper()
@@ -97,7 +81,7 @@ func (s *student) predict(name, choice string, want ...string) {
 	s.clickIn(".options", s.shifted(choice))
 	s.waitForText(".guide .aside", "What the nodes report")
 	s.linger()
-	shown := realNumbers(s.texts(".guide")[0])
+	shown := s.texts(".guide")[0]
 	if !slices.ContainsFunc(want, func(text string) bool { return strings.HasPrefix(text, "You predicted") }) {
 		want = append(want, "Your prediction was right")
 	}
@@ -107,7 +91,7 @@ func (s *student) predict(name, choice string, want ...string) {
 		}
 	}
 	for _, sentence := range s.texts(".guide .aside li") {
-		if err := s.verify(realNumbers(sentence)); err != nil {
+		if err := s.verify(sentence); err != nil {
 			s.t.Errorf("%s: %q: %v", name, sentence, err)
 		}
 	}
@@ -238,9 +222,14 @@ func TestFigure8Scenario_PlaysBothEndingsThroughAGateway(t *testing.T) {
 	s.step("figure-8-1", "The outcome is unknown", "alice was told 504 outcome_unknown", "n1 and n2 store entry #4 of term @2")
 	s.step("figure-8-2", "Yes", "n5 stores entry #4 of term @3")
 	s.predict("figure-8-3", "Yes", "You predicted “Yes, three are a majority”", "n1, n2 and n3 do not know entry #4 to be committed", "commit index of n1 is 0")
-	s.waitForText(".guide .aside", s.shifted("store entry 2 (#4) of term 2 (@2)"))
-	s.checkFigure("n1", "1", "2", "4")
-	s.checkFigure("n5", "1", "3")
+	s.waitForText(".guide .where", "Figure 8 (c)")
+	s.waitForText(".logs .foot", s.shifted("The contested column is index #4"))
+	s.click("Earlier steps")
+	s.waitForText("dialog", s.shifted("1. (a) What is alice told?"))
+	s.waitForText("dialog", s.shifted("n5 stores entry #4 of term @3"))
+	s.checkAccessibility("the earlier steps")
+	s.saveThemes("figure-8-earlier")
+	s.click("Close")
 	s.clickOn(".guide .main")
 	if status, err := c.nodes[0].status(); err != nil || status.CommitIndex != 0 {
 		t.Errorf("the restarted n1 has the commit index %d, error %v; the guide says 0", status.CommitIndex, err)
@@ -306,8 +295,7 @@ func TestScriptedScenarios_FollowEachOtherOnAUsedCluster(t *testing.T) {
 	s.step("figure-7-1", "Yes", "alice was told 504 outcome_unknown")
 	s.step("figure-7-2", "Three", "n3 and n4 store entry #5 of term @4")
 	s.predict("figure-7-3", "It rejects", "n5 rejected prev #5, term @4: its log ended at #3")
-	s.checkFigure("n4", "1", "1", "1", "4", "4", "5", "5")
-	s.checkFigure("n1", "1", "1", "1", "2")
+	s.waitForText(".appends [data-node=n5] .next", s.shifted("#4"))
 	s.clickOn(".guide .main")
 	s.step("figure-7-4", "They are overwritten", "n1 rejected prev #4, term @4: its entry #4 had term @2", "n2 rejected prev #5, term @4: its entry #5 had term @3")
 	s.stay()

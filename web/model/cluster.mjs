@@ -6,7 +6,7 @@ import { snapshotAt } from './snapshots.mjs';
 import { initialState, stateAt, stepIndex } from './steps.mjs';
 
 /** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
-/** @import { Silence } from './outages.mjs' */
+/** @import { Outage, Silence } from './outages.mjs' */
 /** @import { Snapshot } from './snapshots.mjs' */
 /** @import { RaftState } from './steps.mjs' */
 /** @import { Fault, Status } from './wire.mjs' */
@@ -45,6 +45,7 @@ import { initialState, stateAt, stepIndex } from './steps.mjs';
  * @property {NodeView[][]} groups The nodes that can reach each other. The group with the most voters is last.
  * @property {(from: string, to: string) => boolean} blocked Whether messages cannot pass.
  * @property {FaultSpan[]} faults The active faults.
+ * @property {boolean} slow Whether all reports arrive slowly, so that the picture may be seconds old.
  * @property {boolean} lab Whether any node runs with --lab.
  * @property {boolean} control Whether any node runs with --lab-control.
  * @property {boolean} manual Whether the nodes run with --lab-manual, so that no timer fires by itself.
@@ -55,8 +56,12 @@ import { initialState, stateAt, stepIndex } from './steps.mjs';
 // A node needs a moment to notice that a peer has started, or that a cut has ended.
 const probeDelay = 1500;
 
-// A node reports five times a second.
-const overdue = 1000;
+/**
+ * Returns the age at which a report is overdue. With a fixed age, a healthy cluster would flicker on any
+ * computer that takes about that long for a poll.
+ * @param {History} history
+ */
+const overdue = ({ pace }) => Math.max(2000, 4 * pace);
 
 /** @param {NodeView} node */
 export const isUp = (node) => node.presence === 'up' || node.presence === 'indirect';
@@ -93,6 +98,7 @@ export function clusterAt(history, t) {
     groups: groupsOf(nodes, blocked),
     blocked,
     faults,
+    slow: history.slow,
     lab: statuses.some((status) => status.lab),
     control: statuses.some((status) => status.control),
     manual: (nodes.some(isUp) ? nodes.filter(isUp) : nodes).some((node) => node.manual),
@@ -114,7 +120,8 @@ function nodeAt(history, node, t) {
   if (node.responds && lifeOf(node.status) && lifeOf(node.status) !== history.life) return { ...facts, ...initialState, presence: 'foreign' };
   if (history.only ? history.only !== node.id : node.boots.length === 0) return { ...facts, ...hearsay(history, node, t) };
 
-  const outage = outageAt(node, t);
+  const reported = outageAt(node, t);
+  const outage = reported && isOutdated(history, node.id, reported, t) ? undefined : reported;
   const boot = node.boots.findLast((one) => stepIndex(one, t) >= 0);
   // The trace is empty until Raft starts, which happens only when the cluster has formed.
   const forming = node.boots.some((one) => one.steps.length === 0 && one.offset <= t);
@@ -124,10 +131,27 @@ function nodeAt(history, node, t) {
   const ms = t - boot.offset;
   const observed = step.record ? Math.min(ms, boot.knownUntil) : step.ms;
   const inGap = boot.gaps.some(({ from, to }) => from < ms && ms < to);
-  const restarting = node.boots.some((later) => later.offset > boot.offset && later.offset <= t);
+  const hasEnded = !outage && (reported?.state === 'crashed' || reported?.state === 'stopped');
+  const restarting = hasEnded || node.boots.some((later) => later.offset > boot.offset && later.offset <= t);
   const state = restarting ? { ...step.state, role: initialState.role } : step.state;
-  const staleFor = !outage && !restarting && ms - boot.knownUntil > overdue ? ms - boot.knownUntil : 0;
+  const staleFor = !outage && !restarting && ms - boot.knownUntil > overdue(history) ? ms - boot.knownUntil : 0;
   return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: inGap ? NaN : observed - step.contact, staleFor, late: ms > boot.knownUntil };
+}
+
+/**
+ * Reports whether a peer has heard from a silent node since the browser last learned of the outage. The node
+ * is then running, and only its own report is late.
+ * @param {History} history
+ * @param {string} id
+ * @param {Outage} outage
+ * @param {number} t
+ */
+function isOutdated(history, id, { latest, confirmed = latest, to }, t) {
+  const since = Math.max(latest, confirmed);
+  return to === Infinity && t > since && [...history.nodes.values()].some(({ responds, status, statusAt }) => {
+    const peer = status?.peers?.find((one) => one.id === id);
+    return responds && peer?.reachable && statusAt - (peer.last_heard_ms ?? Infinity) > since;
+  });
 }
 
 /**

@@ -47,6 +47,8 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  * @property {string} only The only node that the browser can poll, or '' if it can poll all nodes.
  * @property {FaultSpan[]} faults
  * @property {LostLink[]} lostLinks
+ * @property {number} pace The recent average of the time between two reports of a node.
+ * @property {boolean} slow Whether that time is long enough to tell the user.
  */
 
 /**
@@ -75,7 +77,9 @@ const negligibleShift = 25;
 const silences = { kill: 'crashed', dead: 'crashed', pause: 'paused', paused: 'paused', stopped: 'stopped' };
 
 /** @returns {History} */
-export const newHistory = () => ({ life: '', nodes: new Map(), removed: new Map(), memberships: [], only: '', faults: [], lostLinks: [] });
+export const newHistory = () => ({
+  life: '', nodes: new Map(), removed: new Map(), memberships: [], only: '', faults: [], lostLinks: [], pace: 0, slow: false,
+});
 
 /**
  * Pads the numbers in an ID, so that n9 comes before n10.
@@ -198,7 +202,8 @@ function addPoll(history, { sentAt, status, only, trace }) {
   history.only = only ? status.id : '';
   const knowsMembers = history.memberships.length > 0;
   if (knowsMembers && !history.nodes.has(status.id) && lifeOf(status) === history.life) return;
-  const previousAt = ensureNode(history, status).statusAt;
+  const { statusAt: previousAt, responds } = ensureNode(history, status);
+  if (responds) followPace(history, sentAt - previousAt);
   Object.assign(ensureNode(history, status), { status, statusAt: sentAt, responds: true });
   followLife(history);
   if (lifeOf(status) && lifeOf(status) !== history.life) return;
@@ -220,6 +225,15 @@ function addPoll(history, { sentAt, status, only, trace }) {
   }
   addCommands(history, node);
   settleOutages(history, since);
+}
+
+/**
+ * @param {History} history
+ * @param {number} interval The time between the latest two reports of a node.
+ */
+function followPace(history, interval) {
+  history.pace += (interval - history.pace) / 4;
+  history.slow = history.pace > (history.slow ? 500 : 2000); // two limits keep the label steady
 }
 
 /**

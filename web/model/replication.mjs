@@ -25,12 +25,12 @@ import { isReplication, isStale, lastIndexOf, progressOf } from './progress.mjs'
  * @property {'accepted' | 'rejected' | ''} result
  * @property {string} text
  * @property {string} note
+ * @property {string} repair Describes the earlier rejection from which the follower has recovered, or is ''.
  * @property {{index: number, term: number} | null} previous The request's prevLogIndex and prevLogTerm.
  * @property {Rejection | null} rejection The latest one in this term, even if the log has been repaired since.
  * @property {TraceRecord | null} snapshot
  * @property {number} next
  * @property {number} match
- * @property {number} limit
  */
 
 /** @typedef {{leader: NodeView, term: number, deposed: boolean, exchanges: Exchange[]}} Replication */
@@ -86,13 +86,14 @@ function exchangeOf(history, cluster, leader, node, progress) {
   const request = rejection?.cause === 'stale' ? rejection.response : progress.request;
   const limit = leader.role === 'leader' ? cluster.limit(leader.id, node.id) : Infinity;
   const previous = request?.rpc === 'append_entries' ? { index: request.log_index ?? 0, term: request.log_term ?? 0 } : null;
-  const facts = { node: node.id, previous, rejection, snapshot, next, match, limit };
-  if (rejection && request === rejection.response) return { ...facts, result: 'rejected', text: 'Rejected', note: rejection.reason };
+  const installed = snapshot && snapshot.seq > (rejection?.response.seq ?? 0);
+  const repair = rejection && !installed ? `Earlier rejected prev ${rejection.response.log_index}, term ${rejection.response.log_term}: ${rejection.reason}` : '';
+  const facts = { node: node.id, previous, rejection, repair, snapshot, next, match };
+  if (rejection && request === rejection.response) return { ...facts, result: 'rejected', text: 'Rejected', note: rejection.reason, repair: '' };
 
   const deposing = deposingResponse(node);
   const note = [
-    snapshot && snapshot.seq > (rejection?.response.seq ?? 0) && `Installed a snapshot up to ${snapshot.log_index}, term ${snapshot.log_term}`,
-    rejection && `Earlier rejected prev ${rejection.response.log_index}, term ${rejection.response.log_term}: ${rejection.reason}`,
+    installed && `Installed a snapshot up to ${snapshot.log_index}, term ${snapshot.log_term}`,
     limit < leader.lastIndex && `A limit holds back the entries after ${limit}`,
     deposing && deposing.response_term === leader.leadership?.term && `Led until ${deposing.peer} rejected its stale term ${deposing.request_term}`,
   ].find(Boolean) || '';

@@ -20,7 +20,7 @@
  * @property {string} state_hash
  * @property {number | null} last_contact_ms
  * @property {number} [heartbeat_timeout_ms] Older releases do not report it.
- * @property {(Address & {reachable: boolean})[] | null} peers
+ * @property {(Address & {reachable: boolean, last_heard_ms: number | null})[] | null} peers
  * @property {number} leases
  * @property {number} waiters
  * @property {number} uptime_ms

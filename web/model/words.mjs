@@ -46,6 +46,10 @@ export function clip(text, length) {
 
 /**
  * Turns a problem into a sentence. The server's messages start in lower case and have no full stop.
- * @param {{detail: string}} problem
+ * @param {{code: string, detail: string}} problem
  */
-export const failureText = ({ detail }) => (detail.endsWith('.') ? detail : `The request failed: ${detail}.`);
+export function failureText({ code, detail }) {
+  if (detail.endsWith('.')) return detail;
+  const mayBeApplied = code === 'outcome_unknown' || code === 'internal';
+  return `${mayBeApplied ? 'The outcome is unknown' : 'The request failed'}: ${detail}.`;
+}

@@ -28,7 +28,9 @@ import { sleep } from '../net/api.mjs';
  * @typedef {{title: string, lines: string[], code?: boolean, current?: number}} Aside
  */
 
-/** @typedef {Partial<Pick<Run, 'alternative' | 'choices' | 'prediction' | 'aside'>>} Extras */
+/** @typedef {Partial<Pick<Run, 'alternative' | 'choices' | 'prediction' | 'aside' | 'followers'>>} Extras */
+
+/** @typedef {Pick<Run, 'step' | 'panel' | 'title' | 'text' | 'prediction' | 'aside'>} ShownStep */
 
 /** Ends a scenario with a message for the user. */
 export class ScenarioError extends Error {}
@@ -64,8 +66,17 @@ export class Run {
   /** @type {Aside | undefined} */
   aside;
 
-  /** @type {import('../model/paper.mjs').Paper | undefined} Set if the logs show the numbers of a figure. */
-  paper;
+  /** @type {string[]} The followers whose replication the logs show in detail. */
+  followers = [];
+
+  /** The part of the paper's figure that the step shows, such as "(a)", or ''. */
+  panel = '';
+
+  /** Says which nodes and entries play which part in that figure, or is ''. */
+  parts = '';
+
+  /** @type {ShownStep[]} Everything that the user has read and left behind. */
+  earlier = [];
 
   #ended = new AbortController();
 
@@ -93,9 +104,9 @@ export class Run {
    * @param {string} text
    * @param {Extras} extras
    */
-  working(step, title, text, { prediction, aside } = {}) {
+  working(step, title, text, { prediction, aside, followers = [] } = {}) {
     this.signal.throwIfAborted();
-    Object.assign(this, { step, title, text, action: '', choices: [], prediction, aside });
+    Object.assign(this, { step, title, text, action: '', choices: [], prediction, aside, followers });
     this.redraw();
   }
 
@@ -113,6 +124,7 @@ export class Run {
     /** @type {number} */
     const choice = await new Promise((resolve) => { this.#proceed = resolve; });
     this.signal.throwIfAborted();
+    this.earlier.push({ step, panel: this.panel, title, text, prediction: extras.prediction, aside: extras.aside });
     return choice;
   }
 

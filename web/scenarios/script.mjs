@@ -9,7 +9,6 @@
 //   demo/db            a lease, with a suffix if another client holds it
 //   MINORITY, LAST     n1 with as many nodes as a majority can spare, and the last voter
 
-import { withPaperNumbers } from '../model/paper.mjs';
 import { advice } from '../net/commands.mjs';
 import { observe } from './facts.mjs';
 import { ScenarioError } from './guide.mjs';
@@ -22,11 +21,13 @@ import { releaseLeases, Stage } from './stage.mjs';
 
 /**
  * @typedef {object} Step
+ * @property {string} [panel] The part of the paper's figure that the step shows.
  * @property {[question: string, situation: string]} ask
  * @property {string[]} choices The right choice begins with an asterisk.
  * @property {string[]} commands See Stage.perform. Commands that are joined by "; " share a line on the screen.
  * @property {string[]} facts See facts.mjs. They must hold together, and imply everything that the next step relies on.
  * @property {[outcome: string, explanation: string]} tell
+ * @property {string} [followers] The followers whose nextIndex and matchIndex the explanation is about.
  */
 
 /**
@@ -34,7 +35,7 @@ import { releaseLeases, Stage } from './stage.mjs';
  * @property {Step[]} steps
  * @property {{name: string, steps: Step[]}[]} [endings] The user chooses one of two after the steps. Both have the same length.
  * @property {[question: string, situation: string]} [fork] Introduces the endings.
- * @property {number} [paperIndex] The index that #3 has in the figure, if the scenario shows the numbers of a figure.
+ * @property {string} [parts] Says which nodes and entries play which part in the paper's figure.
  * @property {boolean} [anySize] Whether three voters are enough. Otherwise the script needs exactly five nodes.
  */
 
@@ -88,9 +89,6 @@ const fingerprint = ({ term, nodes, faults }) => JSON.stringify([
 class Performance {
   #translate = (/** @type {string} */ text) => text;
 
-  /** Translates a text for the user, who also sees the paper's numbers. */
-  #phrase = (/** @type {string} */ text) => withPaperNumbers(this.run.paper, this.#translate(text));
-
   /** The fingerprint of the cluster after the last step, or '' before the first step. */
   #expected = '';
 
@@ -112,8 +110,8 @@ class Performance {
     await this.#prepare();
     await this.#playSteps(steps, 1, [endings.length > 0 ? 'Next' : 'Finish']);
     if (endings.length > 0) {
-      const [question, situation] = fork.map(this.#phrase);
-      const first = endings[await this.#ask(steps.length, question, situation, endings.map(({ name }) => this.#phrase(name)))];
+      const [question, situation] = fork.map(this.#translate);
+      const first = endings[await this.#ask(steps.length, question, situation, endings.map(({ name }) => this.#translate(name)))];
       const other = endings.find((ending) => ending !== first);
       if (await this.#playSteps(first.steps, steps.length + 1, ['Finish', 'Play the other ending']) > 0 && other) {
         await this.#prepare();
@@ -129,6 +127,7 @@ class Performance {
     const { app, run } = this;
     const [{ id }] = app.current().nodes.filter((node) => node.voter);
     app.selectedLease = null;
+    run.panel = '';
     run.working(1, 'Preparing the cluster', `The scenario starts all nodes, ends all faults, and makes ${id} the leader.`);
     app.player.goLive();
     await this.#begin();
@@ -144,8 +143,6 @@ class Performance {
     await stage.crown(voters[0]);
     const taken = await releaseLeases(app);
     const { term, lastIndex } = await stage.crown(voters[0]);
-    const { paperIndex } = this.script;
-    if (paperIndex) this.run.paper = { indexShift: lastIndex - paperIndex, termShift: term - 2, shared: lastIndex };
     this.#translate = (text) => text.replace(/\bn[1-5]\b|[@#]\d+|demo\/\w+|MINORITY|LAST/g, (word) => {
       const n = Number(word.slice(1));
       if (word === 'MINORITY') return voters.slice(0, -majority).join();
@@ -153,6 +150,7 @@ class Performance {
       if (word.startsWith('demo/')) return taken.includes(word) ? `${word}-${term}` : word;
       return word[0] === 'n' ? voters[n - 1] : String(word[0] === '@' ? n - 2 + term : n - 3 + lastIndex);
     });
+    this.run.parts = this.#translate(this.script.parts ?? '');
   }
 
   /**
@@ -165,15 +163,17 @@ class Performance {
     const { app, run } = this;
     let pressed = 0;
     for (const [i, step] of steps.entries()) {
-      const [question, situation] = step.ask.map(this.#phrase);
-      const choices = step.choices.map((choice) => this.#phrase(choice.replace('*', '')));
+      run.panel = step.panel ?? '';
+      const [question, situation] = step.ask.map(this.#translate);
+      const choices = step.choices.map((choice) => this.#translate(choice.replace('*', '')));
       const choice = await this.#ask(first + i, question, situation, choices, this.#commands(step, 'After your prediction, the scenario runs'));
       const lines = await this.#act(step, first + i, question);
-      const [outcome, explanation] = step.tell.map(this.#phrase);
+      const [outcome, explanation] = step.tell.map(this.#translate);
       const prediction = { text: choices[choice], right: step.choices[choice].startsWith('*') };
       app.focus('.guide .main');
       const [action, alternative] = i === steps.length - 1 ? lastActions : ['Next'];
-      pressed = await run.show(first + i, outcome, explanation, action, { alternative, prediction, aside: { title: 'What the nodes report', lines } });
+      const followers = this.#translate(step.followers ?? '').split(',');
+      pressed = await run.show(first + i, outcome, explanation, action, { alternative, prediction, followers, aside: { title: 'What the nodes report', lines } });
     }
     return pressed;
   }
@@ -231,6 +231,6 @@ class Performance {
       return sentences.every(Boolean) && sentences.flatMap((one) => one ?? []);
     });
     this.#expected = fingerprint(await stage.refresh());
-    return [...seen.map((sentence) => withPaperNumbers(run.paper, sentence)), ...told.flat()];
+    return [...seen, ...told.flat()];
   }
 }

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 
 import { clusterAt } from '../model/cluster.mjs';
 import { newHistory, record } from '../model/history.mjs';
-import { withPaperNumbers } from '../model/paper.mjs';
+import { failureText } from '../model/words.mjs';
 import { Api } from '../net/api.mjs';
 import { advice, curl, faultCommand, healCommand, limitCommand, nodeCommand, program, serverFlag } from '../net/commands.mjs';
 import { Transcript } from '../net/transcript.mjs';
@@ -165,8 +165,7 @@ test('the list says where it is incomplete', async (t) => {
   assert.deepEqual(transcript.lines.map((line) => line.split(':')[0]), ['# Incomplete', 'timeout', '# Incomplete', '# Incomplete']);
 });
 
-test('a sentence shows the numbers of the paper, and the real numbers if they differ', () => {
-  const sentence = 'n5 rejected prev 27, term 16: its log ended at 25. Entry 26 has token 26.';
-  assert.equal(withPaperNumbers({ indexShift: 24, termShift: 12 }, sentence), 'n5 rejected prev 3 (27), term 4 (16): its log ended at 1 (25). Entry 2 (26) has token 26.');
-  assert.equal(withPaperNumbers({ indexShift: 0, termShift: 0 }, sentence), sentence);
+test('only a request that has had no effect is called a failure', () => {
+  const texts = ['held', 'outcome_unknown', 'internal'].map((code) => failureText({ code, detail: 'why' }));
+  assert.deepEqual(texts, ['The request failed: why.', 'The outcome is unknown: why.', 'The outcome is unknown: why.']);
 });

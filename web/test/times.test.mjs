@@ -9,6 +9,7 @@ import { newHistory, record } from '../model/history.mjs';
 import { lastElection, milestones } from '../model/milestones.mjs';
 import { recordElection } from '../model/recording.mjs';
 import { figureOf } from '../view/cluster/figure.mjs';
+import { groupLabel } from '../view/cluster/nodes.mjs';
 import { timeOf } from '../view/events/view.mjs';
 import { headline } from '../view/header.mjs';
 import { failover, fakeNodes, heartbeats, pollAll, random } from './raftfixtures.mjs';
@@ -121,6 +122,35 @@ test('an overdue report is labeled with its age, and is not counted as current',
   const cluster = clusterAt(pollAll([nodes[2]], 3500, pollAll(nodes, 1000)), 3600);
   assert.deepEqual(headline(cluster).map(({ text }) => text), ['Last known leader: n1', 'term 2', 'no recent report from n1 and n2']);
   assert.deepEqual(cluster.nodes.map((node) => figureOf(node, cluster).note.replace(/\d+ ms/, 'X')), ['as of 2 s ago', 'as of 2 s ago', 'heard X ago']);
+});
+
+test('the summary of a healthy cluster is steady, however slow the polls are', () => {
+  for (const interval of [200, 1000, 2000, 5000, 20_000]) {
+    const [nodes, next, summaries] = [fakeNodes(5), random(interval), []];
+    const history = pollAll(nodes, 1000);
+    for (let round = 0, t = 1000; round < 50; round++) {
+      t += interval * (0.5 + next());
+      if (round > 10) summaries.push(headline(clusterAt(history, t)).map(({ text }) => text).join(', '));
+      pollAll(nodes, t, history);
+    }
+    assert.deepEqual([...new Set(summaries)], [`Leader: n1, term 2, 5 of 5 nodes up${interval > 1000 ? ', updates are slow' : ''}`]);
+  }
+});
+
+test('a side with a majority of the voters is never a minority, and a crash ends when a peer hears from the node', () => {
+  const nodes = fakeNodes(5);
+  for (const node of nodes.slice(0, 2)) node.faults = [{ id: 'f1', fault: 'cut', peers: ['n3', 'n4', 'n5'], duration_ms: 60_000, remaining_ms: 59_000 }];
+  const history = pollAll(nodes, 1000);
+  record(history, check('n5', 'dead', 1200));
+  const shown = (t, heardAgo) => {
+    const report = nodes[3].poll(t, nodes.toSpliced(3, 1));
+    report.status.peers.at(-1).last_heard_ms = heardAgo;
+    record(history, report);
+    const cluster = clusterAt(history, t);
+    return [figureOf(cluster.nodes[4], cluster).title, ...cluster.groups.map((group) => groupLabel(cluster, group).title)];
+  };
+  assert.deepEqual(shown(1500, 450), ['Crashed', 'Minority', '2 of 3 respond']);
+  assert.deepEqual(shown(3000, 100), ['Starting', 'Minority', 'Majority']);
 });
 
 test('a ring in the past uses the timeout of the process that ran then', () => {

@@ -75,17 +75,31 @@ export function guideBar(app) {
     picksOf(app).map((pick) => h('button.pick', { type: 'button', onclick: pick.onclick }, pickContent(pick, pick.teaser), h('span.btn.square.push', null, icon('play')))));
 }
 
-/** @type {(line: string) => import('./dom.mjs').Child} Sets the real numbers that follow the paper's in small type. */
-const withSmallNumbers = (line) => line.split(/( \(\d+\))/).map((part, i) => (i % 2 ? h('span.real', null, part) : part));
+/** @param {NonNullable<Run['prediction']>} prediction */
+const predictionText = ({ right, text }) => (right ? 'Your prediction was right.' : `You predicted “${text}”.`);
+
+/**
+ * Shows the texts of the earlier steps. They are in a dialog because the drawings no longer match them.
+ * @param {Run} run
+ */
+const showEarlierSteps = ({ scenario, earlier }) => showDialog({
+  title: `${scenario.name}: earlier steps`,
+  body: h('div.earlier', { tabindex: 0, role: 'group', 'aria-label': 'Earlier steps' }, h('div', null, earlier.map(({ step, panel, title, text, prediction, aside }) => [
+    h('h3', { class: prediction && 'outcome' }, !prediction && `${step}. ${panel} `, title),
+    h('p', null, text),
+    prediction && h('p.dim', null, [...aside?.lines ?? [], predictionText(prediction)].join(' ')),
+  ]))),
+});
 
 /** @param {Run} run */
 function currentStep(run) {
   const { scenario: { name, steps, manual }, choices, prediction, aside } = run;
   return h('section.guide', { key: 'guide', class: manual && 'scripted', 'aria-label': name },
     h('div.where', null,
-      h('span.row', null, icon(run.scenario.icon), name),
+      h('span.row', null, icon(run.scenario.icon), `${name} ${run.panel}`),
       h('p.row', null, steps.map((_, i) => h('i', { class: i < run.step && 'on' })), `${run.step} of ${steps.length}`),
-      manual && h('button.leave', { type: 'button', title: 'The cluster stays as it is, so you can continue by hand.', onclick: () => run.end() }, 'Leave scenario')),
+      run.earlier.length > 0 && h('button.plain', { key: 'earlier', type: 'button', onclick: () => showEarlierSteps(run) }, 'Earlier steps'),
+      manual && h('button.plain.leave', { type: 'button', title: 'The cluster stays as it is, so you can continue by hand.', onclick: () => run.end() }, 'Leave scenario')),
     h('div.step', null,
       h('div.step-text', { role: 'status' }, h('h2', null, run.title), h('p', null, run.text)),
       choices.length > 0 && h('div.row.options', { key: run.title, role: 'group', 'aria-label': 'Choices', tabindex: -1 },
@@ -95,11 +109,10 @@ function currentStep(run) {
         // The button stays while the scenario works, so that it keeps the focus.
         h('button.btn.main', { type: 'button', 'aria-disabled': !run.action, onclick: () => run.next() }, run.action || 'Working…', run.action && icon('go')),
         run.action && run.alternative && h('button.btn.alternative', { type: 'button', onclick: () => run.next(1) }, run.alternative),
-        prediction && h('span.row.prediction', null, icon(prediction.right ? 'ok' : 'unequal'),
-          prediction.right ? 'Your prediction was right.' : `You predicted “${prediction.text}”.`),
+        prediction && h('span.row.prediction', null, icon(prediction.right ? 'ok' : 'unequal'), predictionText(prediction)),
         !manual && iconButton('close', 'End scenario', () => run.end()))),
     aside && h('div.aside', null, h('h3', null, aside.title),
-      h('ul', null, aside.lines.map((line, i) => h('li', { class: i === aside.current && 'on' }, aside.code ? shellCommand(line) : withSmallNumbers(line))))));
+      h('ul', null, aside.lines.map((line, i) => h('li', { class: i === aside.current && 'on' }, aside.code ? shellCommand(line) : line)))));
 }
 
 /**

@@ -25,7 +25,7 @@ const tabs = [['cluster', 'Cluster'], ['leases', 'Leases'], ['fencing', 'Fencing
  * @param {boolean} replaying
  * @returns {{text: string, bad?: boolean}[]}
  */
-export function headline({ nodes, leader, groups, majority, faults, manual }, replaying = false) {
+export function headline({ nodes, leader, groups, majority, faults, manual, slow }, replaying = false) {
   // A node whose first poll is still in flight must not be counted as down.
   const awaited = !replaying && nodes.some((node) => node.presence === 'unknown' && !node.status);
   if (nodes.every((node) => node.presence === 'unknown') || (awaited && !leader)) return [{ text: 'Connecting…' }];
@@ -53,6 +53,7 @@ export function headline({ nodes, leader, groups, majority, faults, manual }, re
     cutOff.length > 0 && { text: groups.length > 2 ? `split into ${groups.length} groups` : `${list(cutOff)} cut off`, bad: true },
     limited.length > 0 && { text: limited.length > 2 ? `limits on ${limited.length} nodes` : `limit on ${list(limited)}` },
     others.length > 0 && { text: count(others.length, 'fault'), bad: true },
+    slow && !replaying && { text: 'updates are slow' },
   ].flatMap((part) => part || []);
 }
 

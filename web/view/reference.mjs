@@ -60,8 +60,8 @@ export function referenceView({ cluster: { heartbeatTimeout } }) {
         return drawing(150, 162, shape, { role: 'img', 'aria-label': `${figure.title}: ${figure.note}` });
       })),
       h('div.samples', null,
-        /** @type {Glyph[]} */ (Object.keys(glyphNames)).map((kind) => sample(drawing(60, 58, at(30, 32, glyph(kind, '12'), 't3', 1.2)), glyphNames[kind])),
-        sample(drawing(370, 58, terms, { 'aria-hidden': true, class: 'terms' }), 'Term colours. Term 6 reuses the colour of term 2.'),
+        /** @type {Glyph[]} */ (Object.keys(glyphNames)).map((kind) => sample(drawing(60, 58, at(30, 32, glyph(kind, '12'), termClass(3), 1.2)), glyphNames[kind])),
+        sample(drawing(370, 58, terms, { 'aria-hidden': true, class: 'terms' }), 'Each term on the screen has its own colour'),
         sample(drawing(66, 58, uncommitted), 'Not known to be committed'),
         sample(drawing(66, 58, [uncommitted, conflictMark(61, 16)]), 'Conflicting'))),
   ];

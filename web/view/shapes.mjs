@@ -2,18 +2,13 @@
 // or a text always says the same. style/base.css explains the classes.
 
 import { clip } from '../model/words.mjs';
+import { termClass } from './colours.mjs';
 import { h } from './dom.mjs';
 import { textWidth } from './measure.mjs';
 
-export { textWidth };
+export { termClass, textWidth };
 
 /** @import { Child, Props } from './dom.mjs' */
-
-/**
- * Returns the class with the colours of a term. Terms 2 to 5 have their own colours, which then repeat.
- * @param {number} term
- */
-export const termClass = (term) => (term < 2 ? 't1' : `t${2 + ((term - 2) % 4)}`);
 
 /** @param {number} n */
 const round = (n) => Math.round(n * 10) / 10;
@@ -220,14 +215,6 @@ export const nextMark = (x, y) => at(x, y, path('M-3.5-4.5 4 0-3.5 4.5z', 'fill-
 export const matchMark = (x, y) => circle(x, y, 3.2, 'fill-card stroke-ink', stroke(2));
 
 /**
- * Marks the place beyond which a leader may send no entries.
- * @param {number} x
- * @param {number} y
- * @param {number} height
- */
-export const limitMark = (x, y, height) => path(`M${round(x - 3)} ${round(y)}h3v${round(height)}h-3`, 'no-fill round stroke-bad', stroke(2.5));
-
-/**
  * Outlines an entry that the consistency check compares.
  * @param {{x: number, y: number, width: number, height: number}} box
  * @param {boolean} rejected
@@ -264,16 +251,16 @@ export const kindLabel = (kind) => shortKinds[kind] ?? kind;
 /**
  * Draws a log entry as in the figures of the Raft paper.
  * @param {{x: number, y: number, width: number, height: number}} box
- * @param {{term: number, kind: string, uncommitted?: boolean, highlighted?: boolean, label?: number}} entry
+ * @param {{term: number, kind: string, uncommitted?: boolean, highlighted?: boolean}} entry
  */
-export function logCell({ x, y, width, height }, { term, kind, uncommitted, highlighted, label = term }) {
+export function logCell({ x, y, width, height }, { term, kind, uncommitted, highlighted }) {
   const ink = highlighted && !uncommitted ? 'fill-on' : 'fill-deep';
   const labelled = height >= 30;
   return at(x, y, [
     uncommitted
       ? rect(1, 1, width - 2, height - 2, 5, 'fill-card stroke-solid', stroke(1.6, '4 3'))
       : rect(0, 0, width, height, 5, highlighted ? 'fill-solid' : 'fill-tint'),
-    text(width / 2, height * (labelled ? 0.32 : 0.5), label, `middle bold ${ink}`, labelled ? round(Math.min(24, height * 0.45, label < 10 ? Infinity : width * 0.27)) : 14),
+    text(width / 2, height * (labelled ? 0.32 : 0.5), term, `middle bold ${ink}`, labelled ? round(Math.min(24, height * 0.45, term < 10 ? Infinity : width * 0.27)) : 14),
     labelled && fittedText(width / 2, height * 0.74, kindLabel(kind), `middle medium ${ink}`, height > 41 && width > 53 ? 13 : 12, width - 3),
   ], termClass(term));
 }

@@ -28,7 +28,7 @@ function askToSave({ transcript }, puzzles) {
   return showDialog({
     title: 'Save as a puzzle’s file',
     body: [
-      h('p', null, 'The playground does not check the file. In a clone of leasehold, “make exercise N=5” replays it. The file must keep exactly the name below.'),
+      h('p', null, 'The playground does not check the file. In a clone of leasehold, “make exercise N=5” replays it.'),
       isIncomplete && h('p.bad', null, 'The list is incomplete, so its replay may end differently. Click “New cluster”, and repeat your steps.'),
       h('fieldset.form-field.puzzles', null, h('legend', null, 'Puzzle'), Object.entries(puzzles).map(([name, text]) =>
         h('label.row', null, h('input', { type: 'radio', name: 'name', value: name, required: true }), h('span', null, h('b', null, name), h('br'), goalOf(text))))),

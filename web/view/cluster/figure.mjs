@@ -137,6 +137,6 @@ export function drawLabel({ title, note, timer = 0 }, radius, side, size) {
   const anchor = side === 'right' ? '' : 'middle';
   return [
     text(x, y, title, `bold ${anchor} ${title === 'Crashed' ? 'fill-bad' : ''}`, size),
-    fittedText(x, y + 18, note, `${anchor} ${timer >= 1 ? 'fill-bad semibold' : 'fill-ink-2'}`, size - 2.5, radius * 4),
+    fittedText(x, y + 18, note, `${anchor} ${timer >= 1 ? 'fill-bad semibold' : 'fill-ink-2'}`, size - 2.5, timer >= 1 ? 140 : radius * 4),
   ];
 }

@@ -29,12 +29,9 @@ const note = (heading, ...rest) => [h('b', null, `${heading}:`), ' ', rest];
 export function footnote(logs, conflict) {
   const { cluster, cellOf, cell, ballot, replication } = logs;
   const node = cluster.nodes.find(({ id }) => id === cell?.node);
-  if (cell && node) return cellNote(cellOf, node, cell.index);
-  if (logs.paper) {
-    const { termShift } = logs.paper;
-    return note('Numbered as in the paper', `the entries that all logs began with count as term 1${termShift > 0 ? `, and term 2 is really term ${2 + termShift}` : ''}. `,
-      'Numbers in parentheses are the real ones, which the commands, the nodes and the messages use.');
-  }
+  if (cell?.index && node) return cellNote(cellOf, node, cell.index);
+  if (node && replication && !ballot && node !== replication.leader) return followerNote(replication.leader.id, node.id);
+  if (logs.parts) return note('Compared with the paper', logs.parts);
   if (logs.scripted) return 'Select a log cell to read its entry.';
   if (ballot) return splitVoteNote(cluster, ballot) || ballotNote(cluster, ballot);
   const rejected = replication?.exchanges.find(({ result }) => result === 'rejected');
@@ -46,6 +43,11 @@ export function footnote(logs, conflict) {
     (replication && repairNote(replication, cellOf)) ||
     'All nodes commit the same entries in the same order. The leader commits a new entry once a majority has stored it.';
 }
+
+/** @type {(leader: string, follower: string) => Child} */
+const followerNote = (leader, follower) => note(`Replication to ${follower} (§5.3)`,
+  `${leader} will send nextIndex next, and knows that their logs agree up to matchIndex. `,
+  `${follower} accepts a request only if it has the entry that the request names as prev (prevLogIndex and prevLogTerm).`);
 
 /**
  * @param {CellFinder} cellOf

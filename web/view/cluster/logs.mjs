@@ -1,12 +1,11 @@
 // The Replicated log card: one row per node, as in the figures of the Raft paper.
 
 import { isUp } from '../../model/cluster.mjs';
-import { bothNumbers } from '../../model/paper.mjs';
 import { commitCeiling, firstConflict, visibleIndexes } from '../../model/table.mjs';
 import { clip } from '../../model/words.mjs';
 import { h } from '../dom.mjs';
 import {
-  at, commitMark, comparedMark, conflictMark, cross, crown, drawing, icons, limitMark, line, logCell, matchMark, nextMark, path, pill, rect, snapshotCell,
+  at, commitMark, comparedMark, conflictMark, cross, crown, drawing, icons, line, logCell, matchMark, nextMark, path, pill, rect, snapshotCell,
   stroke, termClass, text, textWidth,
 } from '../shapes.mjs';
 import { footnote } from './footnote.mjs';
@@ -27,15 +26,15 @@ import { appendPanel, ballotPanel } from './panel.mjs';
  * @property {CellFinder} cellOf
  * @property {Ballot | undefined} ballot
  * @property {Replication | null} replication The panel shows it unless there is a ballot.
- * @property {boolean} detailed Whether to outline the compared entries of requests that were simply accepted.
+ * @property {string[]} detailed The followers whose nextIndex, matchIndex and compared entry are shown.
  * @property {number} width
  * @property {number} height The height of all rows together.
  * @property {boolean} narrow
  * @property {boolean} first
  * @property {boolean} scripted Whether a scenario asks for predictions. The footnote then explains nothing, because it would give away the answers.
- * @property {import('../../model/paper.mjs').Paper} [paper] Set if the logs show the numbers of a figure.
+ * @property {string} parts Says which entries play which part in a figure of the paper, or is ''.
  * @property {{name: string, token: number} | null} lease The selected lease.
- * @property {{node: string, index: number} | null} cell The selected cell.
+ * @property {{node: string, index: number} | null} cell The selected cell. Its index is 0 if only the node is selected.
  * @property {(cell: Logs['cell']) => void} select
  */
 
@@ -66,7 +65,7 @@ export function logsCard(logs) {
   const replication = tutorial || ballot ? null : logs.replication;
   const rejected = replication?.exchanges.find(({ result }) => result === 'rejected')?.previous?.index;
   const hasPanel = Boolean(ballot || replication);
-  const grid = gridOf(logs, cell?.index ?? (rejected || conflict || lease?.token) ?? 0, hasPanel && !narrow, tutorial);
+  const grid = gridOf(logs, cell?.index || rejected || conflict || lease?.token || 0, hasPanel && !narrow, tutorial);
   const { indexes, rows, x, y, cellHeight } = grid;
   const area = panelArea(grid, narrow);
   const ceiling = commitCeiling(cluster, cellOf);
@@ -89,12 +88,15 @@ export function logsCard(logs) {
       h('g', null, columnHeads(logs, grid, tutorial)),
       h('g', null, rows.map((node, k) => logRow({ ...logs, replication }, grid, k, Math.min(node.commit, ceiling), tutorial))),
       h('g', null, cuts.map((level) => line(0, level, width, level, 'stroke-bad', stroke(1.5, '6 4')))),
-      ballot ? ballotPanel(area, history, cluster, ballot) : replication && appendPanel(area, replication),
+      ballot ? ballotPanel(area, history, cluster, ballot) : replication && appendPanel(area, replication, logs.detailed, (id) => selectNode(logs, id)),
       h('g', null, tutorial && tutorialNotes(cluster, x(indexes[3]) + 112, y(rows.length - 1) + cellHeight)),
     ])),
     h('div.foot', null, h('p', { 'aria-live': cell ? 'polite' : null }, footnote(logs, conflict))));
   return { card, indexes };
 }
+
+/** @type {(logs: Logs, node: string) => void} */
+const selectNode = ({ cell, select }, node) => select(cell?.node === node ? null : { node, index: 0 });
 
 /**
  * @param {Logs} logs
@@ -103,18 +105,16 @@ export function logsCard(logs) {
  * @param {boolean} tutorial
  * @returns {Grid}
  */
-function gridOf({ cluster, width, height, narrow, paper }, pinned, beside, tutorial) {
+function gridOf({ cluster, width, height, narrow }, pinned, beside, tutorial) {
   const groups = cluster.groups.toSorted((a, b) => cluster.nodes.indexOf(a[0]) - cluster.nodes.indexOf(b[0]));
   const rows = groups.flat();
   const longestID = Math.min(narrow ? 5 : 12, Math.max(2, ...rows.map(({ id }) => id.length)));
-  const digits = String(Math.max(0, ...rows.map((node) => node.lastIndex))).length;
+  const longestIndex = '0'.repeat(String(Math.max(0, ...rows.map((node) => node.lastIndex))).length);
   const left = (narrow ? 23 : 31) + longestID * 9.5;
-  const right = narrow ? width : width - Math.max(50, digits * 11 + 8);
-  const pitch = tutorial ? 74 : Math.max(narrow || beside ? 52 : 62, digits * 9 + 8);
+  const right = narrow ? width : width - Math.max(50, textWidth(longestIndex, 16) + 8);
+  const pitch = tutorial ? 74 : Math.max(narrow || beside ? 52 : 62, textWidth(longestIndex, 14) + 14);
   const room = right - left + 6 - (beside ? panelWidth : 0);
   let indexes = visibleIndexes(cluster, tutorial ? 4 : Math.floor(room / pitch), pinned);
-  // A figure begins at the paper's index 1.
-  if (paper && indexes[0] <= paper.indexShift && pinned !== indexes[0]) indexes = indexes.map((_, i) => paper.indexShift + 1 + i);
   // The pinned column is set apart by an ellipsis, which may displace another column.
   const ellipsis = indexes[1] > indexes[0] + 1 ? 17 : 0;
   if (ellipsis && indexes.length * pitch + ellipsis > room) indexes = indexes.toSpliced(1, 1);
@@ -145,7 +145,7 @@ function panelArea({ rows, left, right, y, cellHeight: rowHeight }, narrow) {
  * @param {Grid} grid
  * @param {boolean} tutorial
  */
-function columnHeads({ cluster, width, narrow, lease, paper }, { indexes, x, cellWidth }, tutorial) {
+function columnHeads({ cluster, width, narrow, lease }, { indexes, x, cellWidth }, tutorial) {
   const last = Math.max(...cluster.nodes.map((node) => node.lastIndex));
   return [
     !narrow && text(0, 10, 'Index', 'fill-ink-3', 12.5),
@@ -153,8 +153,7 @@ function columnHeads({ cluster, width, narrow, lease, paper }, { indexes, x, cel
     indexes[1] > indexes[0] + 1 && text(x(indexes[0]) + cellWidth + 11, 10, '…', 'middle fill-ink-3'),
     indexes.map((index) => {
       const centre = x(index) + cellWidth / 2;
-      const [main, real] = bothNumbers(index, paper?.indexShift ?? 0);
-      if (index !== lease?.token) return text(centre, 10, [main, real && h('tspan.real', null, ` ${real}`)], `middle semibold ${index <= last ? 'fill-ink-2' : 'fill-ink-3'}`, 14);
+      if (index !== lease?.token) return text(centre, 10, index, `middle semibold ${index <= last ? 'fill-ink-2' : 'fill-ink-3'}`, 14);
       const size = narrow ? 11.5 : index > 9 ? 12 : 13;
       const label = textWidth(`token ${index}`, size) < cellWidth + 4 ? `token ${index}` : String(index);
       return pill(centre, 10, cellWidth + (index > 9 ? 2 : 0), label, size);
@@ -184,7 +183,7 @@ function logRow(logs, grid, row, commit, tutorial) {
   const replaced = indexes.filter((index) => logs.cellOf(node, index)?.snapshot);
   const boxOf = (/** @type {number} */ first, last = first) => ({ x: x(first), y, width: x(last) - x(first) + cellWidth, height: cellHeight });
   return h('g.log-row', { key: node.id, 'data-node': node.id, class: old && 'old' },
-    text(0, middle, clip(node.id, narrow ? 5 : 12), `bold ${down ? 'fill-bad' : ''}`, 16),
+    h('g.name', { onclick: () => selectNode(logs, node.id) }, text(0, middle, clip(node.id, narrow ? 5 : 12), `bold ${down ? 'fill-bad' : ''}`, 16)),
     h('g', null, down ? at(badgeX, middle, cross('stroke-bad')) : isUp(node) && node.role === 'leader' && at(badgeX, middle, crown('fill-ink'), '', narrow ? 0.8 : 1)),
     h('g', { opacity: old ? 0.45 : null },
       replaced.length > 0 && drawSnapshot(logs, node, replaced, boxOf(replaced[0], replaced.at(-1))),
@@ -196,7 +195,7 @@ function logRow(logs, grid, row, commit, tutorial) {
 }
 
 /**
- * Marks the compared entries in a row. In the row of a follower, it also marks the leader's indexes and its limit.
+ * Marks the compared entries in a row. In the row of a follower, it also marks the leader's indexes.
  * @param {Logs} logs
  * @param {Grid} grid
  * @param {NodeView} node
@@ -204,19 +203,19 @@ function logRow(logs, grid, row, commit, tutorial) {
  */
 function replicationMarks({ replication, detailed, cellOf }, { indexes }, node, boxOf) {
   if (!replication || replication.leader.staleFor) return null;
-  const own = replication.exchanges.find((one) => one.node === node.id);
+  const exchanges = replication.exchanges.filter((one) => detailed.includes(one.node));
+  const own = exchanges.find((one) => one.node === node.id);
   /** @type {(name: string, index: number, cell: number, draw: (box: Box) => Child) => Child} */
   const mark = (name, index, cell, draw) => indexes.includes(cell) && h('g', { 'data-mark': name, 'data-index': index }, draw(boxOf(cell)));
   // A request of a stale term is rejected before any entry is compared.
-  const compared = (own ? [own] : replication.exchanges).filter(({ result, rejection }) => rejection?.cause !== 'stale' && (detailed || result === 'rejected'))
+  const compared = exchanges.filter((one) => (one === own || node === replication.leader) && one.rejection?.cause !== 'stale')
     .sort((a, b) => Number(a.result === 'rejected') - Number(b.result === 'rejected'))
     .map(({ previous, result }) => previous && !cellOf(node, previous.index)?.snapshot &&
       mark('compared', previous.index, previous.index, (box) => comparedMark(box, result === 'rejected')));
   if (!own) return compared;
-  const { next, match, limit } = own;
+  const { next, match } = own;
   return [
     compared,
-    mark('limit', limit, limit, ({ x, y, width, height }) => limitMark(x + width + 7.5, y + 1, height - 2)),
     mark('match', match, match, ({ x, y, width }) => matchMark(x + width - 7, y + 8)),
     // The next entry may be beyond the last column.
     indexes.includes(next)
@@ -246,19 +245,18 @@ const selection = ({ x, y, width, height }) => rect(x - 1.5, y - 1.5, width + 3,
  * @param {number} index
  * @param {Box} box
  */
-function drawCell({ cellOf, lease, cell: chosen, select, paper }, node, index, box) {
+function drawCell(logs, node, index, box) {
+  const { cellOf, lease, cell: chosen, select } = logs;
   const { x, y, width, height } = box;
   const cell = cellOf(node, index);
-  if (!cell) return h('g', null, rect(x, y, width, height, 5, 'fill-sunk'));
+  if (!cell) return h('g', { onclick: () => selectNode(logs, node.id) }, rect(x, y, width, height, 5, 'fill-sunk'));
   const selected = chosen?.node === node.id && chosen.index === index;
-  const isShared = paper && index <= paper.shared; // these entries look alike, whatever their real terms are
-  const label = paper && (isShared ? 1 : cell.term - paper.termShift);
   return h('g.cell', {
-    'data-index': index, 'data-term': cell.term, class: [cell.uncommitted && 'uncommitted', cell.conflicts && 'conflict'].filter(Boolean).join(' '),
+    'data-index': index, class: [cell.uncommitted && 'uncommitted', cell.conflicts && 'conflict'].filter(Boolean).join(' '),
     onclick: () => select(selected ? null : { node: node.id, index }),
   },
   cell.term
-    ? logCell(box, { ...cell, term: isShared ? 1 : cell.term, label, highlighted: index === lease?.token && !cell.conflicts })
+    ? logCell(box, { ...cell, highlighted: index === lease?.token && !cell.conflicts })
     : [rect(x, y, width, height, 5, 'fill-pick'), text(x + width / 2, y + height / 2, '?', 'middle semibold fill-ink-3', 15)],
   cell.conflicts && (width < 54 ? at(x + width - 5, y + 5, conflictMark(0, 0), '', 0.85) : conflictMark(x + width - 8, y + 6)),
   selected && selection(box));
@@ -276,7 +274,7 @@ function moveSelection({ cell, select }, { rows }, event) {
   event.preventDefault();
   const node = rows[Math.max(0, Math.min(rows.length - 1, rows.findIndex(({ id }) => id === cell?.node) + move[1]))];
   const last = Math.max(1, ...rows.map((row) => row.lastIndex));
-  select({ node: node.id, index: Math.max(1, Math.min(last, cell ? cell.index + move[0] : node.lastIndex)) });
+  select({ node: node.id, index: Math.max(1, Math.min(last, cell?.index ? cell.index + move[0] : node.lastIndex)) });
 }
 
 /**

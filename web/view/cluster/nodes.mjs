@@ -75,24 +75,34 @@ function drawNode({ cluster, arrangement: { places, radius, boxes }, narrow, fir
 }
 
 /**
+ * Only the cuts make a group a minority. A silent node may be back already, so its silence is merely counted.
+ * @param {Cluster} cluster
+ * @param {NodeView[]} group
+ */
+export function groupLabel({ nodes, majority, manual }, group) {
+  const voters = group.filter((node) => node.voter);
+  const up = voters.filter(isUp);
+  if (voters.length < majority) return { title: 'Minority', detail: 'no quorum', bad: true };
+  if (up.length < majority) return { title: `${up.length} of ${voters.length} respond`, detail: `a quorum needs ${majority}`, bad: true };
+  const leaderless = manual && !up.some((node) => node.role === 'leader');
+  return { title: 'Majority', detail: `${up.length} of ${nodes.filter((node) => node.voter).length}, can ${leaderless ? 'elect' : 'commit'}`, bad: false };
+}
+
+/**
  * Draws the box of a group, and the tear that separates it from the next one.
  * @param {Cluster} cluster
  * @param {number} i
  * @param {Box} box
  * @param {Box | undefined} next
  */
-function groupBox({ nodes, groups, majority, manual }, i, box, next) {
-  const votes = groups[i].filter((node) => node.voter && isUp(node)).length;
-  const leaderless = manual && !groups[i].some((node) => isUp(node) && node.role === 'leader');
-  const [title, detail] = votes >= majority
-    ? ['Majority', `${votes} of ${nodes.filter((node) => node.voter).length}, can ${leaderless ? 'elect' : 'commit'}`]
-    : ['Minority', 'no quorum'];
+function groupBox(cluster, i, box, next) {
+  const { title, detail, bad } = groupLabel(cluster, cluster.groups[i]);
   const roomy = textWidth(`${title}: ${detail}`, 13.5) < box.width - 8;
   const tooth = (box.height / 32).toFixed(2);
   return [
     rect(box.x, box.y, box.width, box.height, 10, 'fill-sunk'),
     text(box.x + box.width / 2, box.y + 20, [
-      h('tspan.bold', { class: votes >= majority ? 'fill-ink' : 'fill-bad' }, title, roomy && ':'),
+      h('tspan.bold', { class: bad ? 'fill-bad' : 'fill-ink' }, title, roomy && ':'),
       roomy && ` ${detail}`,
     ], 'middle fill-ink-2', 13.5),
     next && path(`M${(box.x + box.width + next.x) / 2} ${box.y}${`l-6 ${tooth} 6 ${tooth} 6 ${tooth}-6 ${tooth}`.repeat(8)}`, 'no-fill round stroke-bad', stroke(2.5)),

@@ -4,7 +4,7 @@ import { verdictOf } from '../../model/ballot.mjs';
 import { clusterAt } from '../../model/cluster.mjs';
 import { clip } from '../../model/words.mjs';
 import { h } from '../dom.mjs';
-import { at, comparedMark, fittedText, glyph, limitMark, matchMark, nextMark, rect, termClass, text, textWidth } from '../shapes.mjs';
+import { at, comparedMark, fittedText, glyph, matchMark, nextMark, rect, termClass, text, textWidth } from '../shapes.mjs';
 import { capitalize } from './figure.mjs';
 
 /** @import { Ballot } from '../../model/ballot.mjs' */
@@ -28,10 +28,12 @@ import { capitalize } from './figure.mjs';
  * Draws the rows, each with its origin in the middle of its left edge.
  * @param {Area} area
  * @param {(node: NodeView) => Child} content
+ * @param {(id: string) => void} [select]
  */
-const panelRows = ({ rows, left, right, y, rowHeight, narrow }, content) => rows.map((node, k) => [
+const panelRows = ({ rows, left, right, y, rowHeight, narrow }, content, select) => rows.map((node, k) => [
   narrow && text(0, y(k) + rowHeight / 2, clip(node.id, 5), 'bold', 14),
-  h('g', { 'data-node': node.id }, rect(left, y(k), right - left, rowHeight, 5, 'fill-sunk'), at(left, y(k) + rowHeight / 2, content(node))),
+  h('g', { 'data-node': node.id, onclick: select && (() => select(node.id)) },
+    rect(left, y(k), right - left, rowHeight, 5, 'fill-sunk'), at(left, y(k) + rowHeight / 2, content(node))),
 ]);
 
 /**
@@ -60,45 +62,56 @@ export function ballotPanel(area, history, cluster, ballot) {
 }
 
 /**
- * Shows the latest AppendEntries request to each follower, and the two indexes that the leader keeps for it.
+ * Shows the latest AppendEntries request to each follower.
  * @param {Area} area
  * @param {Replication} replication
+ * @param {string[]} detailed The followers for which it adds the compared entry, and the two indexes that the leader keeps.
+ * @param {(id: string) => void} select
  */
-export function appendPanel(area, replication) {
+export function appendPanel(area, replication, detailed, select) {
   const { left, right, top, narrow } = area;
   const { leader, term, exchanges } = replication;
   const width = right - left;
-  const column = Math.max(narrow ? 34 : 40, String(leader.lastIndex + 1).length * 8.5 + 8);
+  const hasDetails = exchanges.some(({ node }) => detailed.includes(node));
+  const column = Math.max(narrow ? 34 : 40, textWidth(String(leader.lastIndex + 1), 14) + 14);
   const [nextX, matchX] = [width - 1.5 * column - 6, width - 0.5 * column - 6];
   /** @type {(x: number, y: number, value: number, name: string) => Child} */
   const index = (x, y, value, name) =>
     text(x, y, Number.isNaN(value) ? '?' : value, `${name} middle semibold ${Number.isNaN(value) ? 'fill-ink-3' : ''}`, 14);
+  /** @param {NodeView} node */
+  function row(node) {
+    const exchange = exchanges.find((one) => one.node === node.id);
+    if (!exchange) return leaderRow(replication, width, hasDetails);
+    const isDetailed = detailed.includes(node.id);
+    const note = (isDetailed && exchange.repair) || exchange.note;
+    const y = note || (isDetailed && exchange.previous) ? -7.5 : 0;
+    return [
+      exchangeRow({ ...exchange, note, previous: isDetailed ? exchange.previous : null }, y, width - 2 * column - 10, width, narrow),
+      isDetailed && [index(nextX, y, exchange.next, 'next'), index(matchX, y, exchange.match, 'match')],
+    ];
+  }
   return h('g.appends', { key: 'appends', class: termClass(term), opacity: leader.staleFor ? 0.45 : null },
     fittedText(left + 13, top, `AppendEntries from ${clip(leader.id, 12)}`, 'title semibold fill-ink-2', 13, width - 2 * column - 20),
-    text(left + nextX, top, 'next', 'middle fill-ink-3', narrow ? 11 : 12.5),
-    text(left + matchX, top, 'match', 'middle fill-ink-3', narrow ? 11 : 12.5),
-    panelRows(area, (node) => {
-      const exchange = exchanges.find((one) => one.node === node.id);
-      if (!exchange) return leaderRow(replication, width);
-      const y = exchange.note ? -7.5 : 0;
-      return [exchangeRow(exchange, y, width - 2 * column - 10, width, narrow), index(nextX, y, exchange.next, 'next'), index(matchX, y, exchange.match, 'match')];
-    }));
+    hasDetails && text(left + nextX, top, 'next', 'middle fill-ink-3', narrow ? 11 : 12.5),
+    hasDetails && text(left + matchX, top, 'match', 'middle fill-ink-3', narrow ? 11 : 12.5),
+    panelRows(area, row, select));
 }
 
 /**
  * The leader sends nothing to itself, so its row has room to explain the marks in the logs.
  * @param {Replication} replication
  * @param {number} width
+ * @param {boolean} hasMarks
  */
-function leaderRow({ term, deposed, exchanges }, width) {
+function leaderRow({ term, deposed }, width, hasMarks) {
   if (deposed) return text(13, 0, `Led term ${term}, and has stepped down.`, 'verdict fill-ink-3', 13.5);
+  const title = text(13, -7.5, `Leader of term ${term}`, 'verdict semibold', 13.5);
+  if (!hasMarks) return [title, text(13, 8.5, 'Select a follower for details', 'fill-ink-3', 12)];
   /** @type {[string, Child][]} */
-  const marks = [['compared', comparedMark({ x: -4, y: -3, width: 8, height: 6 }, false)], ['nextIndex', nextMark(0, 0)], ['matchIndex', matchMark(0, 0)]];
-  if (exchanges.some(({ limit }) => Number.isFinite(limit))) marks.push(['limit', limitMark(0, -5, 10)]);
+  const marks = [['compared (prev)', comparedMark({ x: -4, y: -3, width: 8, height: 6 }, false)], ['nextIndex', nextMark(0, 0)], ['matchIndex', matchMark(0, 0)]];
   const size = width < 330 ? 10 : 12;
   let x = 19;
-  const key = width >= 400 && text(width - 10, -7.5, 'prev: prevLogIndex, prevLogTerm', 'end fill-ink-3', size);
-  return [text(13, -7.5, `Leader of term ${term}`, 'verdict semibold', 13.5), key, marks.map(([name, shape]) => {
+  return [title, marks.map(([name, shape]) => {
     const sample = at(x, 8.5, [shape, text(9, 0, name, 'fill-ink-3', size)]);
     x += textWidth(name, size) + (width < 330 ? 17 : 24);
     return sample;
@@ -117,11 +130,12 @@ function exchangeRow({ result, text: verdict, note, previous, rejection }, y, en
   const [size, small] = narrow ? [12, 11] : [13.5, 12.5];
   const room = end - x - textWidth(verdict, size) - 8;
   const explanation = narrow ? note.replace('Earlier ', '') : note;
-  const ink = { accepted: 'semibold', rejected: 'semibold fill-bad', '': previous ? 'semibold' : 'fill-ink-3' }[result];
+  const compared = previous && `prev ${previous.index}, term ${previous.term}`;
+  const ink = { accepted: 'semibold', rejected: 'semibold fill-bad', '': 'fill-ink-3' }[result];
   return [
     result && !narrow && at(19, 0, glyph(result === 'accepted' ? 'granted' : 'refused'), '', 0.85),
     text(x, y, verdict, `verdict ${ink}`, size),
-    previous && fittedText(end, y, `prev ${previous.index}, term ${previous.term}`, 'previous end fill-ink-2', small, room),
+    compared && (note ? fittedText(end, y, compared, 'previous end fill-ink-2', small, room) : text(x, 8.5, compared, 'previous fill-ink-2', small)),
     note && fittedText(x, 8.5, capitalize(explanation), `note ${rejection && note.endsWith(rejection.reason) ? 'fill-bad' : 'fill-ink-2'}`, small, width - x - 4),
   ];
 }

@@ -22,8 +22,11 @@ import { transcriptCard } from './transcript.mjs';
 /** @import { Arrangement } from './places.mjs' */
 
 const [shortInterval, longInterval] = [28, 200];
-// The user attends for this many milliseconds after the last input.
-const attentionSpan = 5000;
+// The user attends for this many milliseconds after the last input. Reading a scenario takes longer.
+const [attentionSpan, readingSpan] = [5000, 30_000];
+
+// In this many milliseconds, a node covers half of the way to a new place.
+const glideTime = 70;
 
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
 
@@ -72,6 +75,10 @@ export class ClusterView {
 
   /** @type {Arrangement['places']} Where the nodes were in the last frame. */
   #places = new Map();
+  #placedAt = 0;
+
+  /** @type {import('../../model/recording.mjs').Recording | null} The replay of the last frame. */
+  #recording = null;
 
   #cache = { logs: cache(), leases: cache(), lanes: cache() };
 
@@ -86,7 +93,7 @@ export class ClusterView {
     const { player, cluster, run, now, attendedAt } = this.app;
     if (player.playing) return shortInterval;
     if (!player.live || !cluster.lab || reducedMotion.matches) return longInterval;
-    if (run || now - attendedAt < attentionSpan) return shortInterval;
+    if (now - attendedAt < (run ? readingSpan : attentionSpan)) return shortInterval;
     // The view trails the clock, so the messages up to its next frame are known.
     const flights = [0, longInterval].flatMap((ahead) => liveFlights(player.shown, { ...this.cluster, t: player.t + ahead }));
     return flights.some(({ glyph, lost }) => glyph !== 'heartbeat' && !lost) ? shortInterval : longInterval;
@@ -126,7 +133,8 @@ export class ClusterView {
     const timeWidth = sizes.time[0] - (free && !layout.narrow ? 532 : 0);
     // Building all cards in one frame would block the page for too long, so they appear one by one.
     if (frame < 2) app.redraw();
-    return h('div.cluster-grid', { class: free && 'free', style: { 'grid-template-rows': sizes.rows || undefined } },
+    this.#revealReplay();
+    return h('div.cluster-grid', { class: `${free ? 'free' : ''} ${player.recording ? 'replay' : ''}`, style: { 'grid-template-rows': sizes.rows || undefined } },
       layout.narrow && !first && !app.run ? [map, guide] : [guide, map],
       frame > 0 && this.#cache.logs(moment, () => this.#logs(cluster, sizes.logs, first)),
       frame > 1 && this.#cache.leases(moment, () => leaseCard(app, {
@@ -135,6 +143,13 @@ export class ClusterView {
       })),
       frame > 1 && free && transcriptCard(app),
       frame > 1 && timelineCard(app, timeWidth, sizes.time[1], this.#cache.lanes));
+  }
+
+  /** On a phone, a replay puts the timeline directly below the nodes. Both must be scrolled into view once it is there. */
+  #revealReplay() {
+    const { player: { recording }, layout } = this.app;
+    if (layout.narrow && recording && recording !== this.#recording) queueMicrotask(() => document.querySelector('.time')?.scrollIntoView(false));
+    this.#recording = recording;
   }
 
   /** An empty, healthy cluster shows the welcome, until anything happens to it. */
@@ -183,10 +198,12 @@ export class ClusterView {
    * @param {Arrangement} arrangement
    */
   #glide(arrangement) {
+    const remaining = 0.5 ** ((this.app.now - this.#placedAt) / glideTime);
+    this.#placedAt = this.app.now;
     for (const [id, place] of arrangement.places) {
       const old = this.#places.get(id);
       if (!old || reducedMotion.matches || Math.hypot(place.x - old.x, place.y - old.y) < 1) continue;
-      arrangement.places.set(id, { ...place, x: old.x + (place.x - old.x) * 0.25, y: old.y + (place.y - old.y) * 0.25 });
+      arrangement.places.set(id, { ...place, x: place.x + (old.x - place.x) * remaining, y: place.y + (old.y - place.y) * remaining });
       this.app.redraw();
     }
     this.#places = arrangement.places;
@@ -204,13 +221,15 @@ export class ClusterView {
     const token = app.selectedLease && player.live && app.leases.table.tokenOf(app.selectedLease.name);
     if (app.selectedLease && token) app.selectedLease.token = token;
     const { shown: history, recording } = player;
+    const replication = replicationOf(history, cluster, recording?.messages);
+    // In a replay, a rejection is a step about the consistency check.
+    const rejecting = replication?.exchanges.filter(({ result }) => recording && result === 'rejected').map(({ node }) => node) ?? [];
     const { card, indexes } = logsCard({
-      history, cluster, width, height, first, narrow: app.layout.narrow,
+      history, cluster, replication, width, height, first, narrow: app.layout.narrow,
       ballot: recording ? currentBallot(recording.ballots, cluster, recording.election) : standingBallot(history, cluster),
-      replication: replicationOf(history, cluster, recording?.messages),
       scripted: Boolean(app.run?.scenario.manual),
-      paper: app.run?.paper,
-      detailed: cluster.manual || !player.live,
+      parts: app.run?.parts ?? '',
+      detailed: [this.#cell?.node ?? [], app.run?.followers ?? [], rejecting].flat(),
       cellOf: cellFinder([history, app.history], cluster, cluster.t),
       lease: app.selectedLease,
       cell: this.#cell,

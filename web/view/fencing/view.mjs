@@ -29,7 +29,7 @@ const chartMargin = 68 + 232 + 152 + 3 * 12 + 52;
 export function fencingView(app) {
   let drawnAt = app.now;
   return {
-    interval: 80,
+    get interval() { return app.fencing.running.length > 0 || app.fencing.playback ? 80 : 200; },
     draw() {
       const { fencing, now } = app;
       const { playback } = fencing;

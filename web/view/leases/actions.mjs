@@ -49,7 +49,7 @@ export async function acquire(app, fields, onAcquired) {
   const mayGetSlot = slots && taken?.state === 'shared'; // Only the leader can tell, and its refusal names the cause.
   if (taken && patience === 0 && !mayGetSlot) {
     const obstacle = taken.state === 'cooling' ? 'closed by a lock delay' : taken.state === 'held' ? `held by ${inSentence(taken.holder)}` : 'shared';
-    return `${inSentence(name)} is ${obstacle}. Choose another name, or enter a time to wait in its queue.`;
+    return `${inSentence(name)} is ${obstacle}. Choose another name, or enter a time to wait under “More options”.`;
   }
   if (patience > 0 && app.leaseClient.waits.size >= maxWaits) {
     return `This tab already waits for ${count(maxWaits, 'lease')}, and browsers limit its connections. Stop one of the waits first.`;
@@ -84,6 +84,14 @@ const sampleNames = ['jobs/nightly', 'db/primary', 'cache/warm', 'jobs/backup'];
 const sampleHolders = ['alice', 'bob', 'carol', 'dave', 'erin', 'frank'];
 
 /**
+ * A browser refuses a form with a hidden invalid field, and does not say why.
+ * @param {Event} event
+ */
+function keepInvalidVisible({ target }) {
+  if (target instanceof HTMLDetailsElement && target.querySelector(':invalid')) target.open = true;
+}
+
+/**
  * Shows the Acquire dialog. With the name of a lease that is taken, it proposes to wait.
  * @param {App} app
  * @param {OnAcquired} onAcquired
@@ -92,18 +100,21 @@ const sampleHolders = ['alice', 'bob', 'carol', 'dave', 'erin', 'frank'];
 export function askToAcquire(app, onAcquired, name) {
   const { table } = app.leases;
   const busy = new Set([...table.leases.values()].flatMap((lease) => [lease.holder, ...lease.queue.map(({ holder }) => holder)]));
+  const isTaken = Boolean(name && table.find(name));
   const seconds = { type: 'number', min: 0, step: 'any' };
   return showDialog({
     title: 'Acquire a lease',
     body: [
       acquireFields(name ?? sampleNames.find((sample) => !table.find(sample)) ?? '', sampleHolders.find((sample) => !busy.has(sample)) ?? 'grace'),
-      h('div.field-pair', null,
-        formField('If it is held, wait up to', { name: 'wait', value: name && table.find(name) ? '120' : '0', max: longestWait / 1000, ...seconds }, 'seconds'),
-        formField('Lock delay', { name: 'delay', value: '0', max: 60, ...seconds }, 'seconds')),
-      h('div.field-pair', null,
-        formField('Slots (optional)', { name: 'slots', type: 'number', min: 1, max: readerSlots }, 'holders'),
-        h('div.form-field', null, h('div.choices', null, h('label.field', null, h('input', { type: 'checkbox', name: 'shared' }), 'Shared, as a reader')))),
-      formField('Value (optional)', { name: 'value', maxlength: 4096 }),
+      h('details.more', { open: isTaken, ontoggle: keepInvalidVisible },
+        h('summary', null, 'More options'),
+        h('div.field-pair', null,
+          formField('If it is held, wait up to', { name: 'wait', value: isTaken ? '120' : '0', max: longestWait / 1000, ...seconds }, 'seconds'),
+          formField('Lock delay', { name: 'delay', value: '0', max: 60, ...seconds }, 'seconds')),
+        h('div.field-pair', null,
+          formField('Slots (optional)', { name: 'slots', type: 'number', min: 1, max: readerSlots }, 'holders'),
+          h('div.form-field', null, h('div.choices', null, h('label.field', null, h('input', { type: 'checkbox', name: 'shared' }), 'Shared, as a reader')))),
+        formField('Value (optional)', { name: 'value', maxlength: 4096 })),
       h('p.dim', null, 'The lease expires after its TTL unless you renew it in the Leases view.'),
     ],
     confirm: 'Acquire',

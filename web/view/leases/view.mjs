@@ -32,7 +32,7 @@ const smallTable = 200;
 const chipRoom = 74;
 
 export class LeasesView {
-  interval = 100;
+  interval = 200;
 
   #grid = new VirtualTable('leases');
   #selected = '';
