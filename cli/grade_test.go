@@ -226,3 +226,17 @@ func TestGrade_RejectsInvalidCommandLines(t *testing.T) {
 	run(t, "", "grade", "--exercise", "6", "alice").expect(t, 2, "", "there is no exercise 6")
 	run(t, "", "grade", "--csv", "--json", "alice").expect(t, 2, "", "cannot be combined")
 }
+
+func TestGrade_RefusesPuzzlesThatLinkToAnotherStudent(t *testing.T) {
+	other := results(t, "alice", map[string]string{"5-raft-puzzles/commands/1-two-leaders.txt": "# Answer: private"})
+	for link, target := range map[string]string{"exercises": "", "1-two-leaders.txt": "5-raft-puzzles/commands/1-two-leaders.txt"} {
+		dir := t.TempDir()
+		if err := os.Symlink(filepath.Join(other, target), filepath.Join(dir, link)); err != nil {
+			t.Skipf("create a link: %v", err)
+		}
+		rows, stderr := gradeAsCSV(t, 1, "--exercise=5", dir)
+		if slices.Contains(rows[0], "private") || !strings.Contains(stderr, "was not checked") {
+			t.Errorf("with the link %s, got %q and stderr %q; want a refusal and no answer", link, rows[0], stderr)
+		}
+	}
+}

@@ -97,6 +97,10 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 			dirs = dirs[:maxLanguages]
 		}
 		for _, dir := range dirs {
+			if err := sub.checkLinks(dir); err != nil && e.Answer != nil { // code can read any file anyway
+				s.problem(fmt.Errorf("%s was not checked: %w", dir, err))
+				continue
+			}
 			r := g.Check(s.Name, e, sub.path(dir))
 			if r.Failure != nil && r.FailedStage == "" {
 				// The cause may be a file that was damaged when it was handed in.

@@ -83,6 +83,23 @@ func (sub submission) solutions(name string) []string {
 	return dirs
 }
 
+// checkLinks refuses a directory if it or one of its files is a link to something outside the submission,
+// such as the work of another student or a file of the instructor.
+func (sub submission) checkLinks(dir string) error {
+	root, err := os.OpenRoot(sub.dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	entries, err := fs.ReadDir(root.FS(), filepath.ToSlash(dir))
+	for _, entry := range entries {
+		if _, err := root.Stat(filepath.Join(dir, entry.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return err
+}
+
 func (sub submission) readJSON(file string, v any) error {
 	// Reading a named pipe would block the whole class.
 	if info, err := os.Stat(sub.path(file)); err == nil && !info.Mode().IsRegular() {

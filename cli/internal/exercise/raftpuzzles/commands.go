@@ -12,7 +12,7 @@ import (
 	"leasehold/utf8text"
 )
 
-// command is one command of a solution. It has args, a request or a time to sleep.
+// command is one command of a solution. It has args, a request, a time to sleep or a typo.
 type command struct {
 	line int
 	text string
@@ -20,6 +20,8 @@ type command struct {
 	args    []string
 	request *request
 	sleep   time.Duration
+	// typo says why a terminal would refuse the command too, so that it has no effect.
+	typo refusal
 	// node receives the fault or the request. It is an ID or "leader".
 	node string
 	// isConditional reports whether the command follows &&.
@@ -60,12 +62,18 @@ var (
 
 // parseLine returns the commands on a line that have an effect on the nodes.
 func parseLine(line string, number int) (all []command, err error) {
+	if len(line) > maxLine && line[0] != '#' {
+		return nil, fmt.Errorf("a command may have at most %d KiB", maxLine>>10)
+	}
 	parts, err := splitLine(powerShellAssignments.ReplaceAllString(line, ""))
 	if err != nil {
 		return nil, err
 	}
 	for _, p := range parts {
 		commands, err := parseWords(p.words)
+		if p.hasVariable && (err != nil || len(commands) > 0) {
+			err = errors.New("no shell runs this file, so write the value instead of the variable")
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -104,8 +112,14 @@ func parseWords(words []string) ([]command, error) {
 		return parseMake(args)
 	case strings.HasSuffix(program, "cluster.sh"):
 		return parseCluster(args)
+	case slices.Contains(clusterVerbs, program) || slices.Contains(clusterReads, program):
+		commands, err := parseCluster(words) // as the help of the cluster command lists them
+		if len(commands) > 0 && commands[0].typo != "" {
+			return nil, commands[0].typo // it may be another program, such as kill or timeout
+		}
+		return commands, err
 	case !isLeasehold:
-		return parseCluster(words) // as the help of the cluster command lists them
+		return nil, cannotReplay(program)
 	case args[0] == "cluster":
 		return parseCluster(args[1:])
 	case args[0] == "fault":
@@ -135,8 +149,10 @@ var harmlessToMake = regexp.MustCompile(`^(build|status|help|exercise|submission
 
 func parseMake(args []string) (commands []command, err error) {
 	for _, arg := range args {
-		if arg == "stop" || arg == "wipe" {
-			commands = append(commands, command{args: []string{"cluster", arg}})
+		if arg == "wipe" {
+			commands = append(commands, command{args: []string{"cluster", "stop"}}, command{args: []string{"cluster", "wipe"}})
+		} else if arg == "stop" {
+			commands = append(commands, command{args: []string{"cluster", "stop"}})
 		} else if !harmlessToMake.MatchString(arg) {
 			return nil, fmt.Errorf("the check cannot replay the make target %q; it starts five nodes in manual mode itself", utf8text.Clip(arg))
 		}
@@ -146,31 +162,43 @@ func parseMake(args []string) (commands []command, err error) {
 
 var (
 	clusterVerbs = []string{"timeout", "limit", "compact", "partition", "isolate", "heal", "kill", "start", "stop", "restart", "pause", "resume", "wipe"}
+	clusterReads = []string{"status", "logs", "build", "help", "-h"}
 	nodeList     = regexp.MustCompile(`^,?((n\d|leader|follower)(,|$))+$`)
 	number       = regexp.MustCompile(`^\d+(\.\d+)?$`)
 )
 
+func cannotReplay(name string) error {
+	return fmt.Errorf("the check cannot replay %q; it accepts curl, sleep, leasehold fault, and the cluster commands %s", utf8text.Clip(name), strings.Join(clusterVerbs, ", "))
+}
+
+func typo(format, word string) ([]command, error) {
+	return []command{{typo: refusal(fmt.Sprintf(format, utf8text.Clip(word)))}}, nil
+}
+
 func parseCluster(args []string) ([]command, error) {
-	if len(args) == 0 || slices.Contains([]string{"status", "logs", "build", "help", "-h"}, args[0]) {
+	if len(args) == 0 || slices.Contains(clusterReads, args[0]) {
 		return nil, nil
 	}
 	verb, c := args[0], command{args: append([]string{"cluster"}, args...)}
+	if slices.Contains([]string{"add", "remove", "replace", "control"}, verb) {
+		return nil, cannotReplay(verb)
+	}
 	if !slices.Contains(clusterVerbs, verb) {
-		return nil, fmt.Errorf("the check cannot replay %q; it accepts curl, sleep, leasehold fault, and the cluster commands %s", utf8text.Clip(verb), strings.Join(clusterVerbs, ", "))
+		return typo("%q is not a cluster command", verb)
 	}
 	for i, arg := range args[1:] {
 		switch {
 		case verb == "limit" && i == 1:
 			if !number.MatchString(arg) {
-				return nil, fmt.Errorf("%q is not a log index; write for example: limit n1 4 n2,n3", utf8text.Clip(arg))
+				return typo("%q is not a log index; write for example: limit n1 4 n2,n3", arg)
 			}
 		case nodeList.MatchString(arg):
 		case verb == "pause" && i > 0:
 			if c.isTimed = true; !number.MatchString(arg) {
-				return nil, fmt.Errorf("%q is neither a node nor a number of seconds", utf8text.Clip(arg))
+				return typo("%q is neither a node nor a number of seconds", arg)
 			}
 		case verb != "start" && verb != "restart":
-			return nil, fmt.Errorf("%q is not a node; the nodes are n1 to n5", utf8text.Clip(arg))
+			return typo("%q is not a node; the nodes are n1 to n5", arg)
 		case arg != "5" && arg != "--manual":
 			return nil, fmt.Errorf("the check cannot replay %q, because the puzzles use the nodes n1 to n5 in manual mode", utf8text.Clip(verb+" "+arg))
 		}

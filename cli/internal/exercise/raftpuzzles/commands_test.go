@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -20,7 +21,10 @@ func read(t *testing.T, text string) (string, error) {
 	}
 	s, err := readSolution(file)
 	var all []string
-	for _, c := range s.commands {
+	for _, c := range slices.Concat(s.attempts()...) {
+		if c.typo != "" {
+			err = cmp.Or[error](err, lineError{c.line, string(c.typo)})
+		}
 		text := strings.Join(c.args, " ")
 		if c.request != nil {
 			text = fmt.Sprint(*c.request)
@@ -29,27 +33,29 @@ func read(t *testing.T, text string) (string, error) {
 		}
 		all = append(all, strings.TrimSpace(c.node+" "+text))
 	}
-	return strings.Join(all, "; "), cmp.Or(err, s.checkLimits(), s.invalid)
+	return strings.Join(all, "; "), cmp.Or(err, s.invalid)
 }
 
 func TestReadCommands_AcceptsCommandsAsTheyArePrinted(t *testing.T) {
 	for text, want := range map[string]string{
 		"timeout n1 # a comment \\\nsleep 5\nheal":      "cluster timeout n1; sleep 5s; cluster heal",
-		"make stop\nmake wipe\nstart":                   "cluster stop",
+		"make stop\nmake wipe\nstart":                   "",
 		"timeout n1":                                    "cluster timeout n1",
 		"$ ./scripts/cluster.sh limit n1 4 n2,n3 # why": "cluster limit n1 4 n2,n3",
-		"LEASEHOLD_CLUSTER_DIR='/a b' bin/leasehold cluster kill leader follower": "cluster kill leader follower",
-		`$env:LEASEHOLD_CLUSTER_DIR='C:\a'; .\bin\leasehold.exe cluster heal`:     "cluster heal",
-		"make build wipe\nscripts/cluster.sh start 5 --manual\nmake status\nheal": "cluster start 5 --manual; cluster heal",
-		"leasehold fault cut --peers n2 --for 5s --server 127.0.0.1:9003":         "n3 fault cut --peers n2 --for 5s",
-		"leasehold fault heal f2 --server=https://example.org/nodes/n4":           "n4 fault heal f2",
+		"LEASEHOLD_CLUSTER_DIR='/a b' bin/leasehold cluster kill leader follower":  "cluster kill leader follower",
+		`$env:LEASEHOLD_CLUSTER_DIR='C:\a'; .\bin\leasehold.exe cluster heal`:      "cluster heal",
+		"make build wipe\nscripts/cluster.sh start 5 --manual\nmake status\nheal":  "cluster start 5 --manual; cluster heal",
+		"leasehold fault cut --peers n2 --for 5s --server 127.0.0.1:9003; sleep 6": "n3 fault cut --peers n2 --for 5s; sleep 6s",
+		"leasehold fault cut --for 1s --server 127.0.0.1:9003":                     "n3 fault cut --for 24h",
+		"leasehold fault heal f2 --server=https://example.org/nodes/n4":            "n4 fault heal f2",
 		"leasehold fault heal": "cluster heal",
 		`curl -sS localhost:8100/nodes/n2/v1/acquire -d '{"holder":"#'\''$"}' &`:                           `n2 {POST /v1/acquire {"holder":"#'$"} false 0}`,
 		"curl -sSL --noproxy '*' http://127.0.0.1:8001/v1/release \\\n  -d {}":                             "n1 {POST /v1/release {} true 0}",
 		"curl -sLm1.5 -XPOST 127.0.0.1:8100/v1/acquire -d'{\n\"a\":1\n}' 2>&1 | jq .code":                  `leader {POST /v1/acquire {"a":1} true 1500000000}`,
 		"make stop wipe && start 5 --manual; pause n1 30 >/dev/null || true":                               "cluster start 5 --manual; cluster pause n1 30",
-		"kill n1\nmake wipe\nkill n2\nmake wipe\nstart 5 --manual":                                         "cluster kill n2",
-		"sleep 0.5; sleep 2s; sleep 1m":                                                                    "sleep 500ms; sleep 2s; sleep 1m0s",
+		"kill n1\nmake wipe\nkill n2\nmake wipe\nstart 5 --manual":                                         "cluster kill n1; cluster stop; cluster kill n2; cluster stop",
+		"kill n1\nwipe\necho $?\ncurl 127.0.0.1:8001/v1/release\\\n  -d {}":                                "cluster kill n1; n1 {POST /v1/release {} false 0}",
+		"sleep 0.5; sleep 2s; sleep 1m; heal":                                                              "sleep 500ms; sleep 2s; sleep 1m0s; cluster heal",
 		"clear; cd ..; echo 'heal'; make build status; make exercise N=5":                                  "",
 		"bin/leasehold get a\nLEASEHOLD_SERVER=x leasehold members\nleasehold register get a":              "",
 		"curl --retry 3 example.org/metrics | grep -c raft > out.txt\ncurl -X GET 127.0.0.1:8001/v1/trace": "",
@@ -84,19 +90,24 @@ func TestReadCommands_IgnoresHowAnEditorSavesTheFile(t *testing.T) {
 
 func TestReadCommands_NamesTheLineAndTheCause(t *testing.T) {
 	for line, want := range map[string]string{
-		"timeout one":                 `"one" is not a node`,
-		"limit n1 n2":                 `"n2" is not a log index`,
-		"pause n1 5s":                 "number of seconds",
-		"restart --no-manual":         "in manual mode",
-		"make cluster":                `the make target "cluster"`,
-		"and n1 isn't a majority":     "begin it with #",
-		"sleep 1h":                    "at most 120 seconds",
-		"sleep -1":                    "not a duration",
-		"leasehold members remove n1": `command "members"`,
-		"rm -r data":                  `cannot replay "rm"`,
-		"timeout $(echo n1)":          "no shell runs this file",
-		"echo heal | sh":              `cannot replay "sh"`,
-		"heal || heal":                "cannot follow ||",
+		"timeout one":                            `"one" is not a node`,
+		"limit n1 n2":                            `"n2" is not a log index`,
+		"pause n1 5s":                            "number of seconds",
+		"restart --no-manual":                    "in manual mode",
+		"make cluster":                           `the make target "cluster"`,
+		"and n1 isn't a majority":                "begin it with #",
+		"sleep 1h":                               "at most 120 seconds",
+		"sleep -1":                               "not a duration",
+		"leasehold members remove n1":            `command "members"`,
+		"rm -r data":                             `cannot replay "rm"`,
+		"timeout $(echo n1)":                     "no shell runs this file",
+		"timeout $N":                             "no shell runs this file",
+		"echo \"$(heal)\"":                       "no shell runs this file",
+		"cluster.sh timout n1":                   "not a cluster command",
+		"cluster.sh add":                         `cannot replay "add"`,
+		"curl " + strings.Repeat("-dx ", 60_000): "at most 8 KiB",
+		"echo heal | sh":                         `cannot replay "sh"`,
+		"heal || heal":                           "cannot follow ||",
 		"LEASEHOLD_SERVER=x leasehold fault heal": "with --server",
 		"leasehold acquire a":                     "with curl",
 		"leasehold fault disk_full":               "only cut, entry_limit and heal",
@@ -132,33 +143,38 @@ func TestReadCommands_RefusesWhatItCannotReplay(t *testing.T) {
 
 func TestParseSolution_SeparatesTheAnswerFromTheCommands(t *testing.T) {
 	const question = "# Your answer to the puzzle's question:"
-	const prose = "stop means that n1 can't commit,\nmake “sure” of it (5.4); start n2\n\nwait for a majority\ncurl doesn't retry\ntimeout n2 deposes it"
+	const prose = "stop means that n1 can't commit,\nmake “sure” of it (5.4); start n2\n\nwait for a majority\ncurl doesn't retry\ntimeout n2 deposes it\n" +
+		"scripts/cluster.sh heal lets it commit\ncurl 127.0.0.1:8001/v1/acquire got\n504 outcome_unknown"
 	for text, want := range map[string]string{
-		"# Goal: x\n# why\nheal\n# done\n\n" + question + "\n#\n": "",
-		"# Goal: x\nheal\n# 200 OK, token 4\nbin/leasehold get a": "",
-		"heal\n" + question + "\n# A majority,\nand n1 has none.": "A majority,\nand n1 has none.",
-		"heal\n" + question + " A majority.\n#":                   "A majority.",
-		"heal\nMy answer: it's a majority":                        "it's a majority",
-		"# why\nheal\n# A majority,\nand n1 has none.":            "A majority,\nand n1 has none.",
-		question + "\n# A majority.\nheal\nmake status":           "A majority.",
-		"heal\n" + question + "\n" + prose:                        prose,
+		"# Goal: x\n# why\nheal\n# done\n\n" + question + "\n#\n":              "",
+		"# Goal: x\nheal\n# 200 OK, token 4\nbin/leasehold get a":              "",
+		"heal\n" + question + "\n# A majority,\nand n1 has none.":              "A majority,\nand n1 has none.",
+		"heal\n" + question + " A majority.\n#":                                "A majority.",
+		"heal\nMy answer: it's a majority":                                     "it's a majority",
+		"# why\nheal\n# A majority,\nand n1 has none.":                         "A majority,\nand n1 has none.",
+		"# answer from n1\nheal\n" + question:                                  "",
+		"heal\n" + question + "\nMy answer is 5.3: see\n# 504 outcome_unknown": "My answer is 5.3: see\n504 outcome_unknown",
+		question + "\n# A majority.\nheal\n# no response":                      "A majority.",
+		"heal\n" + question + "\n" + prose:                                     prose,
 	} {
-		if s := parseSolution(text); s.answer != want || len(s.commands) != 1 || s.isPartial {
+		if s, err := parseSolution(text); s.answer != want || len(s.commands) != 1 || err != nil {
 			t.Errorf("%s\ngot %+v, want one command and the answer %q", text, s, want)
 		}
 	}
 }
 
-func TestParseSolution_NoticesThatAnInvalidLineCouldEndALease(t *testing.T) {
-	for text, want := range map[string]bool{
-		"Nobody can release it.":     false,
-		"scripts/cluster.sh stauts":  false,
-		"scripts/cluster.sh x\nheal": true,
-		"Oops\nsleep 1d":             true,
-		"# Answer:\nbin/leasehold release --holder alice --token 4 a": true,
+func TestParseSolution_StopsOnlyAtALineWhoseEffectIsUnknown(t *testing.T) {
+	for line, want := range map[string]bool{
+		"scripts/cluster.sh stauts":                      false,
+		"# Answer:\nNobody can (ever) end it.":           false,
+		"for i in 1 2; do heal; done":                    true,
+		"timeout 5 curl 127.0.0.1:8001/v1/release -d {}": true,
+		"sleep $T": true,
+		"sleep 1h": true,
 	} {
-		if s := parseSolution("heal\n" + text); s.invalid == nil || s.isPartial != want {
-			t.Errorf("%s\ngot %+v, want an invalid line and isPartial = %v", text, s, want)
+		s, _ := parseSolution("heal\n" + line + "\nkill n1")
+		if stopped := s.invalid != nil && len(s.commands) == 1; stopped != want {
+			t.Errorf("%s\ngot %+v, want the commands to end at that line: %v", line, s, want)
 		}
 	}
 }

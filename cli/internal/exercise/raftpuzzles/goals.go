@@ -9,7 +9,7 @@ import (
 )
 
 // A goal reports whether the latest state of a history solves a puzzle. The report says what solves it,
-// or else how the closest attempt in the whole history differs from a solution.
+// or else how the history differs from a solution.
 type goal func(history) (reached bool, report string)
 
 const noElection = "No node has won an election, so every log has only its first entry."
@@ -119,7 +119,7 @@ func lostEntry(h history) (bool, string) {
 }
 
 func shortestLogWins(h history) (bool, string) {
-	report, closest := noElection, nodeCount
+	report := noElection
 	for _, w := range h.wins() {
 		length := len(w.before.node(w.winner.id).log)
 		var notLonger []string
@@ -132,10 +132,7 @@ func shortestLogWins(h history) (bool, string) {
 		if len(notLonger) == 0 {
 			return true, won + ", and every other log was longer."
 		}
-		if len(notLonger) <= closest {
-			closest = len(notLonger)
-			report = fmt.Sprintf("%s, but the logs of these nodes were not longer: %s.", won, strings.Join(notLonger, ", "))
-		}
+		report = fmt.Sprintf("In the last election with a winner, %s, but the logs of these nodes were not longer: %s.", won, strings.Join(notLonger, ", "))
 	}
 	return false, report
 }

@@ -127,27 +127,39 @@ func answer(dir, puzzleName string) (string, error) {
 	if file == "" {
 		return "", ambiguity
 	}
-	if _, err := os.Readlink(filepath.Join(dir, file)); err == nil { // it could name any file of the instructor
-		return "", fmt.Errorf("%s is a symbolic link", file)
-	}
 	s, err := readSolution(filepath.Join(dir, file))
 	return s.answer, cmp.Or(err, ambiguity)
 }
 
-// check replays a file. A replay that has missed its goal on a stalled machine gives no verdict, because
-// a request may then have timed out, or a command may have overtaken a message.
+// check replays the attempts in a file until one has not failed.
 func (p puzzle) check(ctx context.Context, job *exercise.Job) error {
 	file, err := findFile(job.Dir, p.name)
 	if file == "" {
 		return &exercise.Failure{Explanation: err.Error() + "."}
 	}
 	s, err := readSolution(filepath.Join(job.Dir, file))
-	if err = cmp.Or(err, s.checkLimits()); err == nil && len(s.commands) == 0 {
+	attempts := s.attempts()
+	if err == nil && p.atEnd {
+		err = s.invalid // the state after the last line is unknown
+	}
+	if err == nil && len(attempts) == 0 {
 		err = cmp.Or(s.invalid, errors.New("the file has no commands that change the cluster"))
 	}
 	if err != nil {
 		return &exercise.Failure{Explanation: fmt.Sprintf("%s: %v.", file, err), Hint: p.hint}
 	}
+	for _, s.commands = range attempts {
+		err = p.checkAttempt(ctx, job, file, s)
+		if _, failed := errors.AsType[*exercise.Failure](err); !failed {
+			break
+		}
+	}
+	return err
+}
+
+// checkAttempt replays commands on a new cluster. A replay that has missed its goal on a stalled machine gives
+// no verdict, because a request may then have timed out, or a command may have overtaken a message.
+func (p puzzle) checkAttempt(ctx context.Context, job *exercise.Job, file string, s solution) error {
 	r, err := startReplay(ctx, job)
 	if err != nil {
 		return err
@@ -160,9 +172,6 @@ func (p puzzle) check(ctx context.Context, job *exercise.Job) error {
 		return err
 	}
 	reached, report := p.goal(r.history)
-	if reached && p.atEnd && s.isPartial {
-		reached, report = false, "This goal must hold after the last command."
-	}
 	logs := r.history.last().table()
 	if reached {
 		job.Notef("\n%s", report)
@@ -170,11 +179,15 @@ func (p puzzle) check(ctx context.Context, job *exercise.Job) error {
 			job.Notef("  %s", line)
 		}
 		job.Notef("%s", p.question)
+		if s.answer == "" {
+			job.Notef("Write your answer at the end of %s.", file)
+		}
 		return nil
 	}
 	delays := period.Stalled(requestTimeout)
 	if slices.ContainsFunc(s.commands, func(c command) bool { return c.isTimed }) {
 		delays = period.Busy(requestTimeout)
+		report += " A time limit in the file may have ended during the replay, which takes about a second for each command."
 	}
 	if delays != "" {
 		return exercise.Inconclusive("the commands did not reach the goal, but " + delays)

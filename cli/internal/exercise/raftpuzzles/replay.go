@@ -140,6 +140,8 @@ func (r *replay) begin(c command) error {
 	switch {
 	case err != nil:
 		return err
+	case c.typo != "":
+		return c.typo
 	case c.sleep > 0:
 		select {
 		case <-r.ctx.Done():

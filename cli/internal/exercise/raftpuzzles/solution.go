@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"leasehold/utf8text"
 )
@@ -15,14 +16,15 @@ import (
 // The limits of one file. The exercise's README states them.
 const maxCommands, maxSleep, maxFileSize = 200, 2 * time.Minute, 256 << 10
 
+// maxLine bounds the work for one command. A longer line can only be prose.
+const maxLine = 8 << 10
+
 // solution is the content of a puzzle's file.
 type solution struct {
 	commands []command
 	// invalid says why the line after the commands cannot be replayed. It is nil if there is no such line.
 	invalid error
-	// isPartial reports whether that line could end a lease, or commands follow it.
-	isPartial bool
-	answer    string
+	answer  string
 }
 
 func readSolution(file string) (solution, error) {
@@ -41,93 +43,99 @@ func readSolution(file string) (solution, error) {
 	if text, err = utf8text.Plain(text); err != nil {
 		return solution{}, fmt.Errorf("the file %w", err)
 	}
-	return parseSolution(string(text)), nil
+	return parseSolution(string(text))
 }
 
 var (
 	lineEnd = regexp.MustCompile(`\r\n|\r|\n`)
 	// continued matches a line that ends with a backslash outside a comment, or inside the body of a request.
 	continued = regexp.MustCompile(`^[^#]([^ ]| +[^# ])* *\\$|^curl .*'\{[^']*$`)
-	// question matches the comment that asks for the answer, even if the student has edited it.
-	question = regexp.MustCompile(`(?i)^[#\s]*((your|my) )?answer\b([^:]{0,40}:| to the puzzle.s question)?`)
-	// notWritten matches the comments of the empty file and of the web UI.
-	notWritten = regexp.MustCompile(`^# (Goal: |Write your commands here|Your answer to the puzzle.s question:$|Incomplete: |no response$|\d{3} \w+(, token \d+)?$)`)
-	// notProse matches what can only be meant as a command. Prose may begin with a word such as stop or curl.
-	notProse = regexp.MustCompile(`^(\S+=\S* +)*(\S*(cluster\.sh|[/\\]leasehold\S*) |curl +(-.*)?\S*/v1/|leasehold \w+ .*--\w|sleep (inf|[\d$])\S*$|make (status|exercise))`)
-	// endsLease matches the commands after which a lease may have ended.
-	endsLease = regexp.MustCompile(`\b(release|revoke|reclaim|renew|sleep)\b`)
+	// questions match the comment that asks for the answer: the original, or else one that the student has written.
+	questions = []*regexp.Regexp{
+		regexp.MustCompile(`(?i)^[#\s]*your answer to the puzzle.s question:?`),
+		regexp.MustCompile(`(?i)^[#\s]*((your|my) )?answer *(:|$)`),
+	}
+	// generated matches the comments of the empty file and of the web UI.
+	generated = regexp.MustCompile(`^# (Goal: |Write your commands here|Incomplete: |no response$|\d{3} \w+(, token \d+)?$)`)
 )
 
-// parseSolution separates the commands from the answer. The answer is all text after the question that is not
-// a command. If the student has deleted the question, the answer is the text after the last command.
-func parseSolution(text string) (s solution) {
+// parseSolution separates the commands from the answer. Before the question, an invalid line ends the commands,
+// because its effect is unknown. After the question, every line is part of the answer unless it is a valid
+// command. If the student has deleted the question, the answer is the text after the last command.
+func parseSolution(text string) (s solution, _ error) {
 	lines := lineEnd.Split(text, -1)
+	question := cutQuestion(lines)
 	var answer []string
-	asked := false
+	var slept time.Duration
+	followsCommand := false
 	for i := 0; i < len(lines); i++ {
 		number, line := i+1, strings.TrimPrefix(strings.TrimSpace(lines[i]), "$ ") // without a prompt
-		for ; continued.MatchString(line) && i+1 < min(len(lines), number+maxCommands); i++ {
-			line = strings.TrimSuffix(line, `\`) + strings.TrimSpace(lines[i+1])
-		}
-		if !asked && question.MatchString(line) {
-			asked, answer = true, []string{strings.TrimSpace(question.ReplaceAllString(line, ""))}
-			continue
+		for ; len(line) < maxLine && continued.MatchString(line) && i+1 < min(len(lines), number+maxCommands); i++ {
+			line = strings.TrimSuffix(line, `\`) + strings.TrimRightFunc(lines[i+1], unicode.IsSpace)
 		}
 		commands, err := parseLine(line, number)
-		isCommand := len(commands) > 0 || notProse.MatchString(line)
+		isCommand := len(commands) > 0 && commands[0].typo == ""
+		prose := strings.TrimSpace(strings.TrimLeft(line, "#"))
 		switch {
-		case len(commands) > 0 && !asked:
+		case isCommand && question == len(lines):
 			answer = nil
-		case isCommand && err == nil, notWritten.MatchString(line):
-		default:
-			answer = append(answer, strings.TrimSpace(strings.TrimLeft(line, "#")))
+		case isCommand, generated.MatchString(line) && (followsCommand || number <= question):
+		case number > question:
+			answer, commands, err = append(answer, prose), nil, nil
+		case question == len(lines) && (err != nil || prose != line):
+			answer = append(answer, prose)
 		}
-		switch {
-		case s.invalid != nil:
-		case err == nil:
-			s.commands = append(s.commands, commands...)
-		case isCommand:
-			s.invalid = lineError{number, err.Error()}
-		case !asked:
+		followsCommand = isCommand
+		if err != nil && s.invalid == nil {
 			s.invalid = lineError{number, err.Error() + ". If this line is a comment or your answer, begin it with #"}
 		}
-		if s.invalid != nil && (len(commands) > 0 || err != nil && isCommand && endsLease.MatchString(line)) {
-			s.isPartial = true
+		for _, c := range commands {
+			if slept += c.sleep; slept > maxSleep && s.invalid == nil {
+				s.invalid = lineError{number, fmt.Sprintf("a file may sleep for at most %.0f seconds in total", maxSleep.Seconds())}
+			}
+			if s.invalid == nil {
+				s.commands = append(s.commands, c)
+			}
 		}
 	}
-	s.commands, s.answer = lastAttempt(s.commands), strings.TrimSpace(strings.Join(answer, "\n"))
-	return s
+	keepLastFaults(s.commands)
+	s.answer = strings.TrimSpace(strings.Join(answer, "\n"))
+	if counted := slices.DeleteFunc(slices.Clone(s.commands), func(c command) bool { return c.sleep > 0 }); len(counted) > maxCommands {
+		return s, lineError{counted[maxCommands].line, fmt.Sprintf("a file may have at most %d commands", maxCommands)}
+	}
+	return s, nil
 }
 
-// lastAttempt returns the commands between two wipes, because a replay has only one cluster. It selects the
-// last attempt that does more than start and stop the nodes.
-func lastAttempt(commands []command) []command {
-	end := len(commands)
-	for i, c := range slices.Backward(commands) {
+// keepLastFaults ignores --for after the last sleep. Only the slowness of the replay could end such a fault.
+func keepLastFaults(commands []command) {
+	for i := len(commands) - 1; i >= 0 && commands[i].sleep == 0; i-- {
+		if c := &commands[i]; c.isTimed && slices.Contains(c.args, "--for") {
+			c.args[len(c.args)-1], c.isTimed = "24h", false
+		}
+	}
+}
+
+// cutQuestion removes the question from its line, and returns the number of lines before it.
+func cutQuestion(lines []string) int {
+	for _, question := range questions {
+		if i := slices.IndexFunc(lines, question.MatchString); i >= 0 {
+			lines[i] = "#" + question.ReplaceAllString(lines[i], "")
+			return i
+		}
+	}
+	return len(lines)
+}
+
+// attempts splits the commands where they delete the cluster. It omits the parts that only start and stop the nodes.
+func (s solution) attempts() [][]command {
+	all := [][]command{nil}
+	for i, c := range s.commands {
 		if !c.is("wipe") {
-			continue
-		}
-		if slices.ContainsFunc(commands[i+1:end], func(c command) bool { return !c.is("start") && !c.is("stop") && c.sleep == 0 }) {
-			return commands[i+1 : end]
-		}
-		end = i
-	}
-	return commands[:end]
-}
-
-// checkLimits refuses a solution whose replay would take too long.
-func (s solution) checkLimits() error {
-	count, slept := 0, time.Duration(0)
-	for _, c := range s.commands {
-		if slept += c.sleep; slept > maxSleep {
-			return lineError{c.line, fmt.Sprintf("a file may sleep for at most %.0f seconds in total", maxSleep.Seconds())}
-		}
-		if c.sleep == 0 {
-			count++
-		}
-		if count > maxCommands {
-			return lineError{c.line, fmt.Sprintf("a file may have at most %d commands", maxCommands)}
+			all[len(all)-1] = append(all[len(all)-1], c)
+		} else if i > 0 && s.commands[i-1].is("stop") { // a running cluster cannot be wiped
+			all = append(all, nil)
 		}
 	}
-	return nil
+	plays := func(c command) bool { return !c.is("start") && !c.is("stop") && c.sleep == 0 }
+	return slices.DeleteFunc(all, func(attempt []command) bool { return !slices.ContainsFunc(attempt, plays) })
 }

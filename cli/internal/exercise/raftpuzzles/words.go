@@ -11,6 +11,8 @@ import (
 type part struct {
 	operator string // what separates it from the previous part, such as "&&"
 	words    []string
+	// hasVariable reports whether a shell would replace something in the words.
+	hasVariable bool
 }
 
 // splitLine splits a line into commands and words as a POSIX shell does. It understands quotes, backslashes,
@@ -38,8 +40,11 @@ func splitLine(line string) ([]part, error) {
 			word.WriteRune(r)
 		case r == '\\':
 			escaped, inWord = true, true
-		case r == '$' || r == '`':
-			return nil, fmt.Errorf("no shell runs this file, so write the value instead of %q", r)
+		case r == '`', r == '(' && strings.HasSuffix(word.String(), "$"):
+			return nil, errors.New("no shell runs this file, so write the value instead of a command that prints it")
+		case r == '$':
+			word.WriteRune(r)
+			inWord, parts[len(parts)-1].hasVariable = true, true
 		case quote == '"':
 			word.WriteRune(r)
 		case unicode.IsSpace(r):
