@@ -223,7 +223,7 @@ func TestFigure8Scenario_PlaysBothEndingsThroughAGateway(t *testing.T) {
 	s.step("figure-8-2", "Yes", "n5 stores entry #4 of term @3")
 	s.predict("figure-8-3", "Yes", "You predicted “Yes, three are a majority”", "n1, n2 and n3 do not know entry #4 to be committed", "commit index of n1 is 0")
 	s.waitForText(".guide .where", "Figure 8 (c)")
-	s.waitForText(".logs .foot", s.shifted("The contested column is index #4"))
+	s.waitForText(".logs .foot", s.shifted("alice’s entry at index #4 plays"))
 	s.click("Earlier steps")
 	s.waitForText("dialog", s.shifted("1. (a) What is alice told?"))
 	s.waitForText("dialog", s.shifted("n5 stores entry #4 of term @3"))

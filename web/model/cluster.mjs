@@ -45,7 +45,7 @@ import { initialState, stateAt, stepIndex } from './steps.mjs';
  * @property {NodeView[][]} groups The nodes that can reach each other. The group with the most voters is last.
  * @property {(from: string, to: string) => boolean} blocked Whether messages cannot pass.
  * @property {FaultSpan[]} faults The active faults.
- * @property {boolean} slow Whether all reports arrive slowly, so that the picture may be seconds old.
+ * @property {boolean} slow Whether reports arrive slowly, so that the picture may be seconds old.
  * @property {boolean} lab Whether any node runs with --lab.
  * @property {boolean} control Whether any node runs with --lab-control.
  * @property {boolean} manual Whether the nodes run with --lab-manual, so that no timer fires by itself.
@@ -59,7 +59,7 @@ const probeDelay = 1500;
 /**
  * Returns the age at which a report is overdue. With a fixed age, a healthy cluster would flicker on any
  * computer that takes about that long for a poll.
- * @param {History} history
+ * @param {NodeHistory} node
  */
 const overdue = ({ pace }) => Math.max(2000, 4 * pace);
 
@@ -85,8 +85,8 @@ export function clusterAt(history, t) {
   });
   const statuses = nodes.flatMap((node) => node.status ?? []);
   const leaders = nodes.filter((node) => isUp(node) && node.role === 'leader').sort((a, b) => b.term - a.term);
-  const hasProcess = (/** @type {string} */ id) => nodes.some((node) => node.id === id && node.presence !== 'crashed' && node.presence !== 'stopped');
-  const faults = history.faults.filter((span) => span.from <= t && t < span.to && hasProcess(span.node));
+  const isMember = (/** @type {string} */ id) => nodes.some((node) => node.id === id);
+  const faults = history.faults.filter((span) => span.from <= t && t < span.to && isMember(span.node) && !hasDied(history, span, t));
   const blocked = (/** @type {string} */ from, /** @type {string} */ to) =>
     isCut(faults, from, to) || (hasLost(history, from, to, t) && hasLost(history, to, from, t));
   return {
@@ -120,8 +120,7 @@ function nodeAt(history, node, t) {
   if (node.responds && lifeOf(node.status) && lifeOf(node.status) !== history.life) return { ...facts, ...initialState, presence: 'foreign' };
   if (history.only ? history.only !== node.id : node.boots.length === 0) return { ...facts, ...hearsay(history, node, t) };
 
-  const reported = outageAt(node, t);
-  const outage = reported && isOutdated(history, node.id, reported, t) ? undefined : reported;
+  const outage = outageAt(node, t);
   const boot = node.boots.findLast((one) => stepIndex(one, t) >= 0);
   // The trace is empty until Raft starts, which happens only when the cluster has formed.
   const forming = node.boots.some((one) => one.steps.length === 0 && one.offset <= t);
@@ -131,27 +130,45 @@ function nodeAt(history, node, t) {
   const ms = t - boot.offset;
   const observed = step.record ? Math.min(ms, boot.knownUntil) : step.ms;
   const inGap = boot.gaps.some(({ from, to }) => from < ms && ms < to);
-  const hasEnded = !outage && (reported?.state === 'crashed' || reported?.state === 'stopped');
-  const restarting = hasEnded || node.boots.some((later) => later.offset > boot.offset && later.offset <= t);
+  const restarting = node.boots.some((later) => later.offset > boot.offset && later.offset <= t);
   const state = restarting ? { ...step.state, role: initialState.role } : step.state;
-  const staleFor = !outage && !restarting && ms - boot.knownUntil > overdue(history) ? ms - boot.knownUntil : 0;
+  const witness = outage && witnessOf(history, node.id, outage, t);
+  if (witness) {
+    // Peers go on naming a crashed leader until the next election.
+    const leads = outage.state === 'unreachable' && witness.leader?.id === id;
+    return { ...facts, ...state, presence: 'indirect', role: leads ? 'leader' : 'follower', term: leads ? witness.term : state.term };
+  }
+  const staleFor = !outage && !restarting && ms - boot.knownUntil > overdue(node) ? ms - boot.knownUntil : 0;
   return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: inGap ? NaN : observed - step.contact, staleFor, late: ms > boot.knownUntil };
 }
 
 /**
- * Reports whether a peer has heard from a silent node since the browser last learned of the outage. The node
- * is then running, and only its own report is late.
+ * Reports whether the process that had a fault has ended, and the fault with it.
+ * @param {History} history
+ * @param {FaultSpan} span
+ * @param {number} t
+ */
+const hasDied = ({ nodes, removed }, span, t) => (nodes.get(span.node) ?? removed.get(span.node))?.outages
+  .some(({ state, from }) => (state === 'crashed' || state === 'stopped') && span.from <= from && from < t);
+
+/** @type {(history: History, id: string, peer: string, t: number) => boolean} */
+const isLinkLost = ({ lostLinks }, id, peer, t) => lostLinks.some((link) => link.node === id && link.peer === peer && link.from <= t && t < link.to);
+
+/**
+ * Returns the status of a peer that has heard from a silent node since the browser last learned of the outage.
+ * That proves only that the node is running.
  * @param {History} history
  * @param {string} id
  * @param {Outage} outage
  * @param {number} t
  */
-function isOutdated(history, id, { latest, confirmed = latest, to }, t) {
+function witnessOf(history, id, { latest, confirmed = latest, to }, t) {
   const since = Math.max(latest, confirmed);
-  return to === Infinity && t > since && [...history.nodes.values()].some(({ responds, status, statusAt }) => {
-    const peer = status?.peers?.find((one) => one.id === id);
-    return responds && peer?.reachable && statusAt - (peer.last_heard_ms ?? Infinity) > since;
-  });
+  if (to < Infinity || t <= since) return null;
+  return [...history.nodes.values()].find((other) => {
+    const heard = other.statusAt - (other.status?.peers?.find((peer) => peer.id === id)?.last_heard_ms ?? Infinity);
+    return other.responds && heard > since && !isLinkLost(history, other.id, id, t);
+  })?.status;
 }
 
 /**
@@ -164,8 +181,7 @@ function isOutdated(history, id, { latest, confirmed = latest, to }, t) {
 function hearsay(history, node, t) {
   const outage = outageAt(node, t);
   if (outage && outage.state !== 'unreachable') return { ...initialState, presence: outage.state };
-  const reaches = (/** @type {NodeHistory} */ { id, status }) => status?.peers?.some((peer) => peer.id === node.id) &&
-    !history.lostLinks.some((link) => link.node === id && link.peer === node.id && link.from <= t && t < link.to);
+  const reaches = (/** @type {NodeHistory} */ { id, status }) => status?.peers?.some((peer) => peer.id === node.id) && !isLinkLost(history, id, node.id, t);
   const witness = [...history.nodes.values()].find((other) => other.responds && (!history.only || history.only === other.id) && reaches(other));
   if (!witness) return { ...initialState, presence: outage || history.only ? 'unreachable' : 'unknown' };
   if (!outage && !history.only) return { ...initialState, presence: 'unknown' }; // its first poll is in flight

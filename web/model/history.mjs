@@ -21,6 +21,7 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  * @property {string} address
  * @property {Status | null} status The latest status.
  * @property {number} statusAt When it was requested.
+ * @property {number} pace The recent average of the time between two of its reports.
  * @property {boolean} responds Whether the latest poll succeeded.
  * @property {Boot[]} boots Oldest first.
  * @property {Outage[]} outages Oldest first.
@@ -47,8 +48,7 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  * @property {string} only The only node that the browser can poll, or '' if it can poll all nodes.
  * @property {FaultSpan[]} faults
  * @property {LostLink[]} lostLinks
- * @property {number} pace The recent average of the time between two reports of a node.
- * @property {boolean} slow Whether that time is long enough to tell the user.
+ * @property {boolean} slow Whether the reports arrive so slowly that the user should know.
  */
 
 /**
@@ -77,9 +77,7 @@ const negligibleShift = 25;
 const silences = { kill: 'crashed', dead: 'crashed', pause: 'paused', paused: 'paused', stopped: 'stopped' };
 
 /** @returns {History} */
-export const newHistory = () => ({
-  life: '', nodes: new Map(), removed: new Map(), memberships: [], only: '', faults: [], lostLinks: [], pace: 0, slow: false,
-});
+export const newHistory = () => ({ life: '', nodes: new Map(), removed: new Map(), memberships: [], only: '', faults: [], lostLinks: [], slow: false });
 
 /**
  * Pads the numbers in an ID, so that n9 comes before n10.
@@ -167,7 +165,7 @@ export function limitTo(history, members) {
 function ensureNode(history, { id, address }) {
   let node = history.nodes.get(id);
   if (!node) {
-    node = history.removed.get(id) ?? { id, address, status: null, statusAt: -Infinity, responds: false, boots: [], outages: [], commands: [], log: new Map(), compactions: [] };
+    node = history.removed.get(id) ?? { id, address, status: null, statusAt: -Infinity, pace: 0, responds: false, boots: [], outages: [], commands: [], log: new Map(), compactions: [] };
     history.removed.delete(id);
     history.nodes = byID([...history.nodes.values(), node]);
   }
@@ -202,8 +200,8 @@ function addPoll(history, { sentAt, status, only, trace }) {
   history.only = only ? status.id : '';
   const knowsMembers = history.memberships.length > 0;
   if (knowsMembers && !history.nodes.has(status.id) && lifeOf(status) === history.life) return;
-  const { statusAt: previousAt, responds } = ensureNode(history, status);
-  if (responds) followPace(history, sentAt - previousAt);
+  const previousAt = ensureNode(history, status).statusAt;
+  followPace(history, ensureNode(history, status), sentAt - previousAt);
   Object.assign(ensureNode(history, status), { status, statusAt: sentAt, responds: true });
   followLife(history);
   if (lifeOf(status) && lifeOf(status) !== history.life) return;
@@ -229,11 +227,13 @@ function addPoll(history, { sentAt, status, only, trace }) {
 
 /**
  * @param {History} history
- * @param {number} interval The time between the latest two reports of a node.
+ * @param {NodeHistory} node
+ * @param {number} interval The time since its previous report.
  */
-function followPace(history, interval) {
-  history.pace += (interval - history.pace) / 4;
-  history.slow = history.pace > (history.slow ? 500 : 2000); // two limits keep the label steady
+function followPace(history, node, interval) {
+  if (node.responds) node.pace = Math.max(interval / 2, node.pace + (interval - node.pace) / 4); // it rises faster than it falls
+  const limit = history.slow ? 500 : 2000; // two limits keep the label steady
+  history.slow = [...history.nodes.values()].some(({ responds, pace }) => responds && pace > limit);
 }
 
 /**

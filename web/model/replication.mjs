@@ -103,8 +103,8 @@ function exchangeOf(history, cluster, leader, node, progress) {
   if (request?.error || (node.presence !== 'up' && node.presence !== 'indirect')) return pending('No response.');
   if (!request) return pending(Number.isNaN(next) ? 'The trace has no recent request.' : 'Nothing sent yet.');
   const entries = request.entries ? ` ${indexRange((request.log_index ?? 0) + 1, lastIndexOf(request))}` : '';
-  const content = request.rpc === 'install_snapshot' ? ' a snapshot' : entries;
-  return request.success ? { ...facts, result: 'accepted', text: `Accepted${content}`, note } : { ...facts, result: '', text: `Sending${content || ' no entries'}`, note };
+  const content = request.rpc === 'install_snapshot' ? ' a snapshot' : entries || ' no entries';
+  return request.success ? { ...facts, result: 'accepted', text: `Accepted${content}`, note } : { ...facts, result: '', text: `Sending${content}`, note };
 }
 
 /**

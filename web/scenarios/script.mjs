@@ -116,7 +116,9 @@ class Performance {
       if (await this.#playSteps(first.steps, steps.length + 1, ['Finish', 'Play the other ending']) > 0 && other) {
         await this.#prepare();
         for (const [i, step] of steps.entries()) await this.#act(step, i + 1, 'Repeating the first steps');
-        await this.#playSteps(other.steps, steps.length + 1, ['Finish']);
+        const [{ ask, ...next }, ...rest] = other.steps;
+        const resumed = { ...next, ask: /** @type {Step['ask']} */ ([ask[0], `The first steps were repeated with new numbers. ${ask[1]}`]) };
+        await this.#playSteps([resumed, ...rest], steps.length + 1, ['Finish']);
       }
     }
     // If the user leaves earlier, the cluster stays as it is, so that the user can continue by hand.

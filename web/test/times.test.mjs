@@ -125,7 +125,7 @@ test('an overdue report is labeled with its age, and is not counted as current',
 });
 
 test('the summary of a healthy cluster is steady, however slow the polls are', () => {
-  for (const interval of [200, 1000, 2000, 5000, 20_000]) {
+  for (const interval of [200, 1000, 3000, 5000, 20_000]) {
     const [nodes, next, summaries] = [fakeNodes(5), random(interval), []];
     const history = pollAll(nodes, 1000);
     for (let round = 0, t = 1000; round < 50; round++) {
@@ -150,7 +150,19 @@ test('a side with a majority of the voters is never a minority, and a crash ends
     return [figureOf(cluster.nodes[4], cluster).title, ...cluster.groups.map((group) => groupLabel(cluster, group).title)];
   };
   assert.deepEqual(shown(1500, 450), ['Crashed', 'Minority', '2 of 3 respond']);
-  assert.deepEqual(shown(3000, 100), ['Starting', 'Minority', 'Majority']);
+  assert.deepEqual(shown(3000, 100), ['Reachable', 'Minority', 'Majority']);
+});
+
+test('a restarted node that only its peers have heard has neither its old role nor its old faults', () => {
+  const nodes = fakeNodes(3);
+  nodes[0].faults = [{ id: 'f1', fault: 'cut', duration_ms: 60_000, remaining_ms: 59_000 }];
+  const history = pollAll(nodes, 1000);
+  record(history, check('n1', 'dead', 1200));
+  const report = nodes[1].poll(2000, [nodes[0], nodes[2]]);
+  report.status.peers[0].last_heard_ms = 100;
+  record(history, report);
+  const { leader, groups, nodes: [n1] } = clusterAt(history, 2000);
+  assert.deepEqual([n1.presence, leader, groups.length], ['indirect', null, 1]);
 });
 
 test('a ring in the past uses the timeout of the process that ran then', () => {

@@ -1,25 +1,34 @@
 // Gives each term a colour that no other term on the screen has. Any fixed rule would let two terms collide.
 
-/** The classes of style/base.css. The earlier ones are easier to tell apart. */
-const palette = ['t2', 't3', 't4', 't5', 't6', 't7', 't8', 't9', 't10', 't11', 't12', 't13'];
+// style/base.css has the classes up to this number. The earlier ones are easier to tell apart.
+let lastDefined = 9;
 
-/** @type {Map<number, string>} A term keeps its colour until it has left the screen and another term needs one. */
+/** @type {Map<number, number>} A term keeps its colour until it has left the screen and another term needs one. */
 const colours = new Map();
 
-/** @type {Set<string>} The colours of the frame that is being built, which are not in the document yet. */
+/** @type {Set<number>} The colours of the frame that is being built, which are not in the document yet. */
 const pending = new Set();
+
+/**
+ * Adds a class. The golden ratio spreads the hues evenly over the range that is not red.
+ * @param {number} colour
+ */
+function define(colour) {
+  const sheet = new CSSStyleSheet();
+  sheet.replaceSync(`.t${colour} { --hue: ${45 + 300 * ((colour * 0.618) % 1)}; --chroma: .07; --light: ${0.38 + 0.06 * (colour % 3)} }`);
+  document.adoptedStyleSheets.push(sheet);
+}
 
 /** @param {number} term */
 function assign(term) {
-  const free = palette.find((colour) => !pending.has(colour) && !document.querySelector(`.${colour}`));
+  let free = 2;
+  while (pending.has(free) || document.querySelector(`.t${free}`)) free++;
+  if (free > lastDefined) define(++lastDefined);
   for (const [other, colour] of colours) {
     if (colour === free) colours.delete(other);
   }
-  // A timeline can have more terms than there are colours. The logs, where terms compete, still keep theirs apart.
-  const spare = palette.filter((colour) => !document.querySelector(`.logs .${colour}`));
-  const colour = free ?? spare[term % spare.length] ?? palette[term % palette.length];
-  colours.set(term, colour);
-  return colour;
+  colours.set(term, free);
+  return free;
 }
 
 /**
@@ -31,5 +40,5 @@ export function termClass(term) {
   const colour = colours.get(term) ?? assign(term);
   if (pending.size === 0) queueMicrotask(() => pending.clear());
   pending.add(colour);
-  return colour;
+  return colour > 5 ? `t${colour} by-hue` : `t${colour}`;
 }

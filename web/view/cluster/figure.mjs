@@ -59,20 +59,19 @@ function reportedFigure(node, cluster) {
   const title = node.voter ? 'Follower' : 'Non-voter';
   if (node.manual) return { id, term, title, note: node.leader ? `follows ${clip(node.leader, 12)}` : voteNote(node) };
   const timer = node.sinceContact / node.heartbeatTimeout || 0;
-  return { id, term, title, note: followerNote(node, timer >= 1 && cluster.groups.length < 2), timer };
+  return { id, term, title, note: followerNote(node, timer >= 1), timer };
 }
 
 /**
  * @param {NodeView} node
- * @param {boolean} warns Whether to use the longer text for an expired timer. The box of a group has no room for it.
+ * @param {boolean} expired Whether its timer has run out.
  */
-function followerNote(node, warns) {
+function followerNote(node, expired) {
   const { leader, sinceContact } = node;
   if (Number.isNaN(sinceContact)) return '';
   // Two digits are enough, and they flicker less.
   const since = duration(sinceContact < 10 ? Math.round(sinceContact) : Math.round(sinceContact / 10) * 10);
-  if (warns) return `no heartbeat for ${since}`;
-  return leader ? `heard ${since} ago` : voteNote(node);
+  return leader || expired ? `heard ${since} ago` : voteNote(node);
 }
 
 /** @param {NodeView} node */
@@ -137,6 +136,6 @@ export function drawLabel({ title, note, timer = 0 }, radius, side, size) {
   const anchor = side === 'right' ? '' : 'middle';
   return [
     text(x, y, title, `bold ${anchor} ${title === 'Crashed' ? 'fill-bad' : ''}`, size),
-    fittedText(x, y + 18, note, `${anchor} ${timer >= 1 ? 'fill-bad semibold' : 'fill-ink-2'}`, size - 2.5, timer >= 1 ? 140 : radius * 4),
+    fittedText(x, y + 18, note, `${anchor} ${timer >= 1 ? 'fill-bad semibold' : 'fill-ink-2'}`, size - 2.5, radius * 4),
   ];
 }

@@ -63,6 +63,12 @@ function sizesOf({ narrow, width, height }, nodes, first, scripted) {
   };
 }
 
+function scrollToReplay() {
+  document.querySelector('.time')?.scrollIntoView(false);
+  const [guide, map] = ['.guide', '.map'].map((selector) => document.querySelector(selector)?.getBoundingClientRect());
+  scrollBy(0, Math.min(0, (map?.top ?? 0) - Math.max(0, guide?.bottom ?? 0))); // the guide may stick to the top
+}
+
 export class ClusterView {
   /** The node whose menu is open, or ''. */
   #open = '';
@@ -145,10 +151,10 @@ export class ClusterView {
       frame > 1 && timelineCard(app, timeWidth, sizes.time[1], this.#cache.lanes));
   }
 
-  /** On a phone, a replay puts the timeline directly below the nodes. Both must be scrolled into view once it is there. */
+  /** On a phone, a replay puts the timeline directly below the nodes. If both do not fit on the screen, the nodes come first. */
   #revealReplay() {
     const { player: { recording }, layout } = this.app;
-    if (layout.narrow && recording && recording !== this.#recording) queueMicrotask(() => document.querySelector('.time')?.scrollIntoView(false));
+    if (layout.narrow && recording && recording !== this.#recording) queueMicrotask(scrollToReplay);
     this.#recording = recording;
   }
 

@@ -72,7 +72,8 @@ export async function acquire(app, fields, onAcquired) {
         app.redraw();
         return resolve();
       }
-      if (result) result.body.detail = result.body.detail.replace(/ with wait_ms .*/, ''); // The dialog has its own field for that.
+      // The dialog has its own field for wait_ms, and cannot repeat a request ID.
+      if (result) result.body.detail = result.body.detail.replace(/ with wait_ms .*|; retry to learn .*/, '');
       const message = result ? failureText(result.body) : `${inSentence(holder)} stopped waiting for ${inSentence(name)}.`;
       if (queued) app.notify(message, { bad: Boolean(result) });
       return resolve(message);
