@@ -183,7 +183,7 @@ func numbers(text string) (found [3]uint64) {
 func (s shownLogs) compareRows(nodes map[string]nodeData) error {
 	var c comparison
 	labels := map[string]string{"noop": "no-op", "configuration": "config", "renew-many": "renew*"}
-	first := ^uint64(0) // the lowest index on the screen
+	first := ^uint64(0)              // the lowest index on the screen
 	terms := make(map[string]string) // by colour
 	for _, row := range s.Rows {
 		for _, cell := range row.Cells {

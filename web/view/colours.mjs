@@ -15,7 +15,7 @@ const pending = new Set();
  */
 function define(colour) {
   const sheet = new CSSStyleSheet();
-  sheet.replaceSync(`.t${colour} { --hue: ${45 + 300 * ((colour * 0.618) % 1)}; --chroma: .07; --light: ${0.38 + 0.06 * (colour % 3)} }`);
+  sheet.replaceSync(`.t${colour} { --hue: ${45 + 300 * ((0.5 + colour * 0.618) % 1)}; --chroma: .07; --light: ${0.38 + 0.06 * (colour % 3)} }`);
   document.adoptedStyleSheets.push(sheet);
 }
 
