@@ -134,13 +134,16 @@ function nodeAt(history, node, t) {
   const state = restarting ? { ...step.state, role: initialState.role } : step.state;
   const witness = outage && witnessOf(history, node.id, outage, t);
   if (witness) {
-    // Peers go on naming a crashed leader until the next election.
-    const leads = outage.state === 'unreachable' && witness.leader?.id === id;
-    return { ...facts, ...state, presence: 'indirect', role: leads ? 'leader' : 'follower', term: leads ? witness.term : state.term };
+    const { leader, term } = stateAt(witness, t);
+    const leads = leader === id && !endsProcess(outage); // peers name a crashed leader until the next election
+    return { ...facts, ...state, presence: 'indirect', role: leads ? 'leader' : 'follower', term: leads ? term : state.term };
   }
   const staleFor = !outage && !restarting && ms - boot.knownUntil > overdue(node) ? ms - boot.knownUntil : 0;
   return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: inGap ? NaN : observed - step.contact, staleFor, late: ms > boot.knownUntil };
 }
+
+/** @param {Outage} outage */
+const endsProcess = ({ state }) => state === 'crashed' || state === 'stopped';
 
 /**
  * Reports whether the process that had a fault has ended, and the fault with it.
@@ -149,13 +152,13 @@ function nodeAt(history, node, t) {
  * @param {number} t
  */
 const hasDied = ({ nodes, removed }, span, t) => (nodes.get(span.node) ?? removed.get(span.node))?.outages
-  .some(({ state, from }) => (state === 'crashed' || state === 'stopped') && span.from <= from && from < t);
+  .some((outage) => endsProcess(outage) && span.listedAt <= outage.latest && outage.from < t);
 
 /** @type {(history: History, id: string, peer: string, t: number) => boolean} */
 const isLinkLost = ({ lostLinks }, id, peer, t) => lostLinks.some((link) => link.node === id && link.peer === peer && link.from <= t && t < link.to);
 
 /**
- * Returns the status of a peer that has heard from a silent node since the browser last learned of the outage.
+ * Returns a peer that has heard from a silent node since the browser last learned of the outage.
  * That proves only that the node is running.
  * @param {History} history
  * @param {string} id
@@ -168,7 +171,7 @@ function witnessOf(history, id, { latest, confirmed = latest, to }, t) {
   return [...history.nodes.values()].find((other) => {
     const heard = other.statusAt - (other.status?.peers?.find((peer) => peer.id === id)?.last_heard_ms ?? Infinity);
     return other.responds && heard > since && !isLinkLost(history, other.id, id, t);
-  })?.status;
+  });
 }
 
 /**

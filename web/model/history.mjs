@@ -32,7 +32,7 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
 
 /**
  * A fault that ends early ends when it was last seen. Its end is `vague` if the next status came much later.
- * @typedef {{node: string, fault: Fault, from: number, to: number, vague?: boolean}} FaultSpan
+ * @typedef {{node: string, fault: Fault, from: number, to: number, listedAt: number, vague?: boolean}} FaultSpan
  */
 
 /** @typedef {{node: string, peer: string, from: number, to: number}} LostLink A node could not reach a peer. */
@@ -351,8 +351,8 @@ function followFaults(history, { id: node, faults = [], uptime_ms: uptime }, pre
   for (const fault of faults) {
     const to = at + fault.remaining_ms;
     const span = !restarted && active.find((known) => known.fault.id === fault.id);
-    if (span) span.to = to;
-    else history.faults = [...history.faults, { node, fault, from: to - fault.duration_ms, to }].slice(-maxSpans);
+    if (span) Object.assign(span, { to, listedAt: at });
+    else history.faults = [...history.faults, { node, fault, from: to - fault.duration_ms, to, listedAt: at }].slice(-maxSpans);
   }
 }
 

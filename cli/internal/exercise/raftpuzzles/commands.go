@@ -26,8 +26,14 @@ type command struct {
 	node string
 	// isConditional reports whether the command follows &&.
 	isConditional bool
-	// isTimed reports whether its effect ends by itself, so that the speed of the replay matters.
-	isTimed bool
+	// lasts is the duration of a fault, or 0 if it lasts until it is healed.
+	lasts time.Duration
+}
+
+// isTimed reports whether the command's effect ends by itself, so that the speed of the replay matters.
+func (c command) isTimed() bool {
+	isTimedPause := c.is("pause") && slices.ContainsFunc(c.args, number.MatchString)
+	return isTimedPause || c.lasts > 0 || c.request != nil && c.request.timeout > 0
 }
 
 // is reports whether c is the cluster command with this verb.
@@ -163,7 +169,7 @@ func parseMake(args []string) (commands []command, err error) {
 var (
 	clusterVerbs = []string{"timeout", "limit", "compact", "partition", "isolate", "heal", "kill", "start", "stop", "restart", "pause", "resume", "wipe"}
 	clusterReads = []string{"status", "logs", "build", "help", "-h"}
-	nodeList     = regexp.MustCompile(`^,?((n\d|leader|follower)(,|$))+$`)
+	nodeList     = regexp.MustCompile(`^,?((n\d|leader|follower)(, *|$))+$`)
 	number       = regexp.MustCompile(`^\d+(\.\d+)?$`)
 )
 
@@ -194,7 +200,7 @@ func parseCluster(args []string) ([]command, error) {
 			}
 		case nodeList.MatchString(arg):
 		case verb == "pause" && i > 0:
-			if c.isTimed = true; !number.MatchString(arg) {
+			if !number.MatchString(arg) {
 				return typo("%q is neither a node nor a number of seconds", arg)
 			}
 		case verb != "start" && verb != "restart":
@@ -224,7 +230,7 @@ func parseFault(args []string) ([]command, error) {
 		return nil, errors.New(`of "leasehold fault", the check can replay only cut, entry_limit and heal`)
 	}
 	kind := args[0]
-	c, duration := command{args: []string{"fault", kind}}, 24*time.Hour
+	c := command{args: []string{"fault", kind}}
 	for rest := args[1:]; len(rest) > 0; rest = rest[1:] {
 		if kind == "heal" && faultID.MatchString(rest[0]) {
 			c.args = append(c.args, rest[0])
@@ -238,7 +244,7 @@ func parseFault(args []string) ([]command, error) {
 		var err error
 		switch valid := faultFlags[flag]; {
 		case flag == "--for":
-			duration, err = parseSeconds(value)
+			c.lasts, err = parseSeconds(value)
 		case flag == "--server":
 			c.node, _, err = parseAddress(value)
 		case valid != nil && valid.MatchString(value):
@@ -249,9 +255,6 @@ func parseFault(args []string) ([]command, error) {
 		if err != nil {
 			return nil, err
 		}
-	}
-	if kind != "heal" {
-		c.args, c.isTimed = append(c.args, "--for", duration.String()), duration < time.Hour
 	}
 	namesNoNode := c.node == "" || c.node == "leader"
 	if namesNoNode && slices.Equal(c.args, []string{"fault", "heal"}) {

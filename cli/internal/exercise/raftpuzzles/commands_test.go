@@ -26,7 +26,9 @@ func read(t *testing.T, text string) (string, error) {
 			err = cmp.Or[error](err, lineError{c.line, string(c.typo)})
 		}
 		text := strings.Join(c.args, " ")
-		if c.request != nil {
+		if c.lasts > 0 {
+			text += " --for " + c.lasts.String()
+		} else if c.request != nil {
 			text = fmt.Sprint(*c.request)
 		} else if c.sleep > 0 {
 			text = "sleep " + c.sleep.String()
@@ -46,7 +48,8 @@ func TestReadCommands_AcceptsCommandsAsTheyArePrinted(t *testing.T) {
 		`$env:LEASEHOLD_CLUSTER_DIR='C:\a'; .\bin\leasehold.exe cluster heal`:      "cluster heal",
 		"make build wipe\nscripts/cluster.sh start 5 --manual\nmake status\nheal":  "cluster start 5 --manual; cluster heal",
 		"leasehold fault cut --peers n2 --for 5s --server 127.0.0.1:9003; sleep 6": "n3 fault cut --peers n2 --for 5s; sleep 6s",
-		"leasehold fault cut --for 1s --server 127.0.0.1:9003":                     "n3 fault cut --for 24h",
+		"leasehold fault cut --for 1s --server 127.0.0.1:9003":                     "n3 fault cut",
+		"kill n1\nstop\nsleep 1\nwipe\nstart 5 --manual":                           "cluster kill n1; cluster stop; sleep 1s",
 		"leasehold fault heal f2 --server=https://example.org/nodes/n4":            "n4 fault heal f2",
 		"leasehold fault heal": "cluster heal",
 		`curl -sS localhost:8100/nodes/n2/v1/acquire -d '{"holder":"#'\''$"}' &`:                           `n2 {POST /v1/acquire {"holder":"#'$"} false 0}`,
@@ -154,6 +157,9 @@ func TestParseSolution_SeparatesTheAnswerFromTheCommands(t *testing.T) {
 		"# why\nheal\n# A majority,\nand n1 has none.":                         "A majority,\nand n1 has none.",
 		"# answer from n1\nheal\n" + question:                                  "",
 		"heal\n" + question + "\nMy answer is 5.3: see\n# 504 outcome_unknown": "My answer is 5.3: see\n504 outcome_unknown",
+		"heal\n# Answer: A majority.\n" + question:                             "A majority.",
+		"heal\ncurl x -d '{\n" + question + "\n# A majority.":                  "A majority.",
+		question + "\nheal\nbin/leasehold release a\n" + question:              "",
 		question + "\n# A majority.\nheal\n# no response":                      "A majority.",
 		"heal\n" + question + "\n" + prose:                                     prose,
 	} {

@@ -136,6 +136,8 @@ func (p puzzle) check(ctx context.Context, job *exercise.Job) error {
 	file, err := findFile(job.Dir, p.name)
 	if file == "" {
 		return &exercise.Failure{Explanation: err.Error() + "."}
+	} else if err != nil {
+		job.Notef("Warning: %v.", err)
 	}
 	s, err := readSolution(filepath.Join(job.Dir, file))
 	attempts := s.attempts()
@@ -185,7 +187,7 @@ func (p puzzle) checkAttempt(ctx context.Context, job *exercise.Job, file string
 		return nil
 	}
 	delays := period.Stalled(requestTimeout)
-	if slices.ContainsFunc(s.commands, func(c command) bool { return c.isTimed }) {
+	if slices.ContainsFunc(s.commands, command.isTimed) {
 		delays = period.Busy(requestTimeout)
 		report += " A time limit in the file may have ended during the replay, which takes about a second for each command."
 	}

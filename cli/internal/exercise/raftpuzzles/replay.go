@@ -1,6 +1,7 @@
 package raftpuzzles
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -159,6 +160,9 @@ func (r *replay) begin(c command) error {
 		return nil
 	case c.args[0] == "fault":
 		c.args = slices.Concat(c.args[:2], []string{"--server", address}, c.args[2:])
+		if !c.is("heal") {
+			c.args = append(c.args, "--for", cmp.Or(c.lasts, 24*time.Hour).String())
+		}
 	}
 	output, err := r.run(r.ctx, c.args...)
 	for line := range strings.Lines(output) {

@@ -50,27 +50,27 @@ var (
 	lineEnd = regexp.MustCompile(`\r\n|\r|\n`)
 	// continued matches a line that ends with a backslash outside a comment, or inside the body of a request.
 	continued = regexp.MustCompile(`^[^#]([^ ]| +[^# ])* *\\$|^curl .*'\{[^']*$`)
-	// questions match the comment that asks for the answer: the original, or else one that the student has written.
-	questions = []*regexp.Regexp{
-		regexp.MustCompile(`(?i)^[#\s]*your answer to the puzzle.s question:?`),
-		regexp.MustCompile(`(?i)^[#\s]*((your|my) )?answer *(:|$)`),
-	}
+	// heading matches the comment that asks for the answer, or one that the student has written instead.
+	heading = regexp.MustCompile(`(?i)^[#\s]*((your|my) )?answer( to the (puzzle.s )?question:?| *:| *$)`)
+	// runsProgram matches the beginning of a line that runs a program.
+	runsProgram = regexp.MustCompile(`^(\S+=\S* +)*(\S*(cluster\.sh|[/\\]leasehold\S*) |curl -|make \w+$|sleep \S+$)`)
 	// generated matches the comments of the empty file and of the web UI.
 	generated = regexp.MustCompile(`^# (Goal: |Write your commands here|Incomplete: |no response$|\d{3} \w+(, token \d+)?$)`)
 )
 
-// parseSolution separates the commands from the answer. Before the question, an invalid line ends the commands,
-// because its effect is unknown. After the question, every line is part of the answer unless it is a valid
-// command. If the student has deleted the question, the answer is the text after the last command.
+// parseSolution separates the commands from the answer. Above the question, an invalid line ends the commands,
+// because its effect is unknown. Below it, every line is part of the answer unless it is a valid command, or
+// runs a program in a file that has all its commands there. If the student has deleted the question, the answer
+// is the text after the last command.
 func parseSolution(text string) (s solution, _ error) {
 	lines := lineEnd.Split(text, -1)
-	question := cutQuestion(lines)
+	question := cutHeadings(lines)
 	var answer []string
 	var slept time.Duration
 	followsCommand := false
 	for i := 0; i < len(lines); i++ {
 		number, line := i+1, strings.TrimPrefix(strings.TrimSpace(lines[i]), "$ ") // without a prompt
-		for ; len(line) < maxLine && continued.MatchString(line) && i+1 < min(len(lines), number+maxCommands); i++ {
+		for ; len(line) < maxLine && continued.MatchString(line) && i+1 != question && i+1 < min(len(lines), number+maxCommands); i++ {
 			line = strings.TrimSuffix(line, `\`) + strings.TrimRightFunc(lines[i+1], unicode.IsSpace)
 		}
 		commands, err := parseLine(line, number)
@@ -80,6 +80,7 @@ func parseSolution(text string) (s solution, _ error) {
 		case isCommand && question == len(lines):
 			answer = nil
 		case isCommand, generated.MatchString(line) && (followsCommand || number <= question):
+		case runsProgram.MatchString(line) && len(s.commands) > 0 && s.commands[0].line > question:
 		case number > question:
 			answer, commands, err = append(answer, prose), nil, nil
 		case question == len(lines) && (err != nil || prose != line):
@@ -98,7 +99,7 @@ func parseSolution(text string) (s solution, _ error) {
 			}
 		}
 	}
-	keepLastFaults(s.commands)
+	keepLongFaults(s.commands)
 	s.answer = strings.TrimSpace(strings.Join(answer, "\n"))
 	if counted := slices.DeleteFunc(slices.Clone(s.commands), func(c command) bool { return c.sleep > 0 }); len(counted) > maxCommands {
 		return s, lineError{counted[maxCommands].line, fmt.Sprintf("a file may have at most %d commands", maxCommands)}
@@ -106,33 +107,39 @@ func parseSolution(text string) (s solution, _ error) {
 	return s, nil
 }
 
-// keepLastFaults ignores --for after the last sleep. Only the slowness of the replay could end such a fault.
-func keepLastFaults(commands []command) {
-	for i := len(commands) - 1; i >= 0 && commands[i].sleep == 0; i-- {
-		if c := &commands[i]; c.isTimed && slices.Contains(c.args, "--for") {
-			c.args[len(c.args)-1], c.isTimed = "24h", false
+// keepLongFaults ignores each --for that outlasts the waits after it, so that a slow replay cannot end the fault.
+func keepLongFaults(commands []command) {
+	var waits time.Duration
+	for i, c := range slices.Backward(commands) {
+		if waits += c.sleep; c.request != nil {
+			waits += requestTimeout
+		}
+		if c.lasts > waits {
+			commands[i].lasts = 0
 		}
 	}
 }
 
-// cutQuestion removes the question from its line, and returns the number of lines before it.
-func cutQuestion(lines []string) int {
-	for _, question := range questions {
-		if i := slices.IndexFunc(lines, question.MatchString); i >= 0 {
-			lines[i] = "#" + question.ReplaceAllString(lines[i], "")
-			return i
+// cutHeadings removes the headings of the answer from their lines, and returns the number of lines above the first.
+func cutHeadings(lines []string) int {
+	first := len(lines)
+	for i, line := range lines {
+		if heading.MatchString(line) {
+			first, lines[i] = min(first, i), "#"+heading.ReplaceAllString(line, "")
 		}
 	}
-	return len(lines)
+	return first
 }
 
 // attempts splits the commands where they delete the cluster. It omits the parts that only start and stop the nodes.
 func (s solution) attempts() [][]command {
 	all := [][]command{nil}
-	for i, c := range s.commands {
+	stopped := false // a running cluster cannot be wiped
+	for _, c := range s.commands {
+		stopped = c.is("stop") || stopped && !c.is("start") && !c.is("restart")
 		if !c.is("wipe") {
 			all[len(all)-1] = append(all[len(all)-1], c)
-		} else if i > 0 && s.commands[i-1].is("stop") { // a running cluster cannot be wiped
+		} else if stopped {
 			all = append(all, nil)
 		}
 	}
