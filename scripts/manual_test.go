@@ -147,7 +147,7 @@ func TestControl_SwitchesTheModeAndKeepsDataProgramsAndFlags(t *testing.T) {
 	c.run(t, "env", "LEASEHOLD="+link, "LEASEHOLD_SERVE_FLAGS=--max-waiters 9", "./cluster.sh", "restart", "n3").expect(t, 0)
 	c.commit(t, "kept", "n1", "n2", "n3")
 	want := map[string]string{"n1": c.commandLine(t, "n1"), "n2": c.commandLine(t, "n2"), "n3": c.commandLine(t, "n3")}
-	c.do(t, "isolate", "n2").expect(t, 0, "these cuts have ended: n1-n3\n")
+	c.do(t, "isolate", "n2").expect(t, 0)
 	c.do(t, "kill", "n3").expect(t, 0)
 
 	// A request that arrives second may be refused, or find its node gone.

@@ -93,24 +93,23 @@ func TestReadCommands_IgnoresHowAnEditorSavesTheFile(t *testing.T) {
 
 func TestReadCommands_NamesTheLineAndTheCause(t *testing.T) {
 	for line, want := range map[string]string{
-		"timeout one":                            `"one" is not a node`,
-		"limit n1 n2":                            `"n2" is not a log index`,
-		"pause n1 5s":                            "number of seconds",
-		"restart --no-manual":                    "in manual mode",
-		"make cluster":                           `the make target "cluster"`,
-		"and n1 isn't a majority":                "begin it with #",
-		"sleep 1h":                               "at most 120 seconds",
-		"sleep -1":                               "not a duration",
-		"leasehold members remove n1":            `command "members"`,
-		"rm -r data":                             `cannot replay "rm"`,
-		"timeout $(echo n1)":                     "no shell runs this file",
-		"timeout $N":                             "no shell runs this file",
-		"echo \"$(heal)\"":                       "no shell runs this file",
-		"cluster.sh timout n1":                   "not a cluster command",
-		"cluster.sh add":                         `cannot replay "add"`,
-		"curl " + strings.Repeat("-dx ", 60_000): "at most 8 KiB",
-		"echo heal | sh":                         `cannot replay "sh"`,
-		"heal || heal":                           "cannot follow ||",
+		"timeout one":                 `"one" is not a node`,
+		"limit n1 n2":                 `"n2" is not a log index`,
+		"pause n1 5s":                 "number of seconds",
+		"restart --no-manual":         "in manual mode",
+		"make cluster":                `the make target "cluster"`,
+		"and n1 isn't a majority":     "begin it with #",
+		"sleep 1h":                    "at most 120 seconds",
+		"sleep -1":                    "not a duration",
+		"leasehold members remove n1": `command "members"`,
+		"rm -r data":                  `cannot replay "rm"`,
+		"timeout $(echo n1)":          "no shell runs this file",
+		"timeout $N":                  "no shell runs this file",
+		"echo \"$(heal)\"":            "no shell runs this file",
+		"cluster.sh timout n1":        "not a cluster command",
+		"cluster.sh add":              `cannot replay "add"`,
+		"echo heal | sh":              `cannot replay "sh"`,
+		"heal || heal":                "cannot follow ||",
 		"LEASEHOLD_SERVER=x leasehold fault heal": "with --server",
 		"leasehold acquire a":                     "with curl",
 		"leasehold fault disk_full":               "only cut, entry_limit and heal",
@@ -135,8 +134,9 @@ func TestReadCommands_RefusesWhatItCannotReplay(t *testing.T) {
 	}
 	for want, text := range map[string]string{
 		"line 201: a file may have at most 200 commands": strings.Repeat("heal\n", maxCommands+1),
-		"larger than 256 KiB":                            strings.Repeat("#", maxFileSize+1),
-		"UTF-16":                                         "\xff\xfeh\x00",
+		"at most 8 KiB":       "curl " + strings.Repeat("-dx ", 60_000),
+		"larger than 256 KiB": strings.Repeat("#", maxFileSize+1),
+		"UTF-16":              "\xff\xfeh\x00",
 	} {
 		if _, err := read(t, text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want %q", err, want)
