@@ -95,7 +95,7 @@ const halfWritten = "The crash has probably left a file half written. Write to a
 func crash(t *trial) {
 	random := rand.New(rand.NewPCG(t.job.Seed, 0))
 	token := uint64(10)
-	for range 20 {
+	for range 40 {
 		t.forget()
 		next := func() write { token += 2; return write{"bob", report, token, longValue(token)} }
 		acknowledged, begun := next(), time.Now()
