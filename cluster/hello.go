@@ -36,7 +36,7 @@ func (n *Node) hello() transport.Hello {
 		}
 		// Read the term last. The node that sent the probe relies on the term being at least as
 		// recent as the other fields.
-		h.Running, h.LastIndex, h.Term = true, n.raft.LastIndex(), n.raft.CurrentTerm()
+		h.Running, h.LastIndex, h.Term = true, n.shim.StoredIndex(), n.raft.CurrentTerm()
 	}
 	return h
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // With this flush time on every node, a cluster commits at most 5,120 entries per second.
-const slowFlush = 100 * time.Millisecond
+const slowFlush = 200 * time.Millisecond
 
 func isOverloaded(err error) bool {
 	e, ok := errors.AsType[*cluster.Unavailable](err)

@@ -36,7 +36,7 @@ type Status struct {
 	Leader        Peer
 	ClusterID     string
 	LifeID        string // changes with each restore; empty if ClusterID is empty
-	LastIndex     uint64 // last index in the log
+	LastIndex     uint64 // last index in the log on disk
 	CommitIndex   uint64
 	AppliedIndex  uint64 // last index that the state machine has applied
 	SnapshotIndex uint64
@@ -78,7 +78,7 @@ func (n *Node) Status() Status {
 	s.LifeID = membership.LifeID(n.replica.Identity().Founders, s.ClusterID)
 	if n.replica.Started() {
 		s.Role = roleOf(n.raft.State())
-		s.Term, s.LastIndex, s.CommitIndex = n.raft.CurrentTerm(), n.raft.LastIndex(), n.raft.CommitIndex()
+		s.Term, s.LastIndex, s.CommitIndex = n.raft.CurrentTerm(), n.shim.StoredIndex(), n.raft.CommitIndex()
 		s.SnapshotIndex = n.replica.SnapshotIndex()
 	}
 	return s

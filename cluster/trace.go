@@ -39,12 +39,12 @@ func (t *Trace) Control(action, node string, began time.Time, success bool) {
 }
 
 // newTrace returns nil unless the configuration asks for a trace.
-func newTrace(cfg Config) *Trace {
+func newTrace(cfg Config, storedIndex func() uint64) *Trace {
 	if !cfg.Trace {
 		return nil
 	}
 	nodeID := func(id raft.ServerID) string { return replica.NodeID(id) }
-	return &Trace{trace.New(trace.Config{Self: cfg.ID, NodeID: nodeID, Kind: entryKind})}
+	return &Trace{trace.New(trace.Config{Self: cfg.ID, NodeID: nodeID, Kind: entryKind, StoredIndex: storedIndex})}
 }
 
 // tap returns the observer of the node's Raft messages, or nil if t is nil.

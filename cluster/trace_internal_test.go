@@ -43,7 +43,7 @@ func idleTrace(t testing.TB) *Trace {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.Shutdown().Error() })
-	trace := newTrace(Config{ID: "n1", Trace: true})
+	trace := newTrace(Config{ID: "n1", Trace: true}, r.LastIndex)
 	trace.recorder.Started(r, 0, 0)
 	return trace
 }
@@ -94,7 +94,7 @@ func TestTrace_RecordingDoesNotAllocate(t *testing.T) {
 }
 
 func TestTrace_Off_InstallsNothing(t *testing.T) {
-	trace, store := newTrace(DefaultConfig()), raft.NewInmemStore()
+	trace, store := newTrace(DefaultConfig(), nil), raft.NewInmemStore()
 	trace.Control("kill", "n1", time.Now(), true)
 	if log, stable, _ := trace.wrapStores(store, store, nil); trace != nil || trace.tap() != nil || log != store || stable != store {
 		t.Errorf("with tracing off, got the trace %v, the tap %v, and the stores %T and %T; want no trace, no tap and unwrapped stores", trace, trace.tap(), log, stable)

@@ -37,7 +37,7 @@ func (t *Recorder) Received(rpc raft.RPC) {
 // termBeforeLast returns the term of the entry at index, or 0 if the log has no such entry. It also
 // returns 0 for the last entry, whose term the recorder knows without reading the log.
 func (t *Recorder) termBeforeLast(index uint64) uint64 {
-	if r := t.raft.Load(); r == nil || t.log == nil || index == 0 || index >= r.LastIndex() {
+	if t.raft.Load() == nil || t.log == nil || index == 0 || index >= t.cfg.StoredIndex() {
 		return 0
 	}
 	var entry raft.Log

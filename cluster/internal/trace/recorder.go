@@ -19,11 +19,15 @@ const (
 	readStep = 256
 )
 
-// Config tells a [Recorder] how to name nodes and entries. Its functions must not block or allocate.
+// Config connects a [Recorder] to its node. Its functions must not block or allocate.
 type Config struct {
 	Self   string                     // ID of this node
 	NodeID func(raft.ServerID) string // returns the node ID of a member
 	Kind   func(*raft.Log) string     // returns the kind of a log entry
+
+	// StoredIndex returns the last index on the node's disk, which is what the records report. Raft's
+	// own last index includes the entries that a leader is still flushing.
+	StoredIndex func() uint64
 }
 
 // Recorder keeps the trace of one node. Its methods are safe for concurrent use.
@@ -143,7 +147,7 @@ func (t *Recorder) stateLocked() state {
 	if r == nil {
 		return state{role: raft.Follower}
 	}
-	s := state{role: r.State(), term: r.CurrentTerm(), commitIndex: r.CommitIndex(), last: t.last.at(r.LastIndex())}
+	s := state{role: r.State(), term: r.CurrentTerm(), commitIndex: r.CommitIndex(), last: t.last.at(t.cfg.StoredIndex())}
 	// The library sets the leader separately from the role: a leader briefly knows no leader, and a
 	// candidate may still name the previous one.
 	switch s.role {
@@ -178,7 +182,7 @@ func (l *lastEntry) expect(r *Record) {
 	}
 }
 
-// at returns the last entry, given Raft's last index.
+// at returns the last entry, given its index.
 func (l *lastEntry) at(index uint64) position {
 	switch index {
 	case l.appended.index:

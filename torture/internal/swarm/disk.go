@@ -139,6 +139,8 @@ func (l logStore) StoreLogs(entries []*raft.Log) error {
 			l.p.world.locked(func() { l.p.world.checkChange(l.p, next) })
 		}
 	}
+	l.p.world.locked(func() { l.p.isAppending = true })
+	defer l.p.world.locked(func() { l.p.isAppending = false })
 	return l.p.flush(event, func() error { return l.LogStore.StoreLogs(entries) })
 }
 
@@ -160,7 +162,12 @@ func (s stableStore) Set(key, value []byte) error {
 
 func (s stableStore) SetUint64(key []byte, value uint64) error {
 	if p := s.disk.p; string(key) == oracle.TermKey {
-		p.world.locked(func() { p.world.checkDisruption(p, value) })
+		p.world.locked(func() {
+			p.world.checkDisruption(p, value)
+			if p.isAppending && !p.dead {
+				p.world.checker.Report(TermDuringAppend, "%s saves term %d while it is flushing entries", p.machine.id, value)
+			}
+		})
 	}
 	return s.write(key, func(to raft.StableStore) error { return to.SetUint64(key, value) })
 }

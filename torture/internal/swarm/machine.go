@@ -59,6 +59,8 @@ type process struct {
 	campaigns campaigns
 	support   support
 	timers    [1 + maxSlots]sighting // of view.timers
+	// isAppending is true while the node writes entries to its log.
+	isAppending bool
 	// corruptAt is the applied index at which a step has changed the node's state, or 0.
 	corruptAt uint64
 	// mustStopSince is since when the node has been able to know that it must stop, or 0.

@@ -7,7 +7,7 @@ import (
 	"leasehold/torture/internal/oracle"
 )
 
-// The oracles of this package, which need to know the faults. Package oracle has the others.
+// The oracles of this package, which need to know the faults or the delays. Package oracle has the others.
 const (
 	// NoWrite reports that no write commits in time, although some voter could be elected. The type
 	// liveness defines these terms.
@@ -17,6 +17,9 @@ const (
 	// RequestRepeats reports a leader that sends a member the same entries or snapshot in a loop, or
 	// that goes back in its log entry by entry.
 	RequestRepeats oracle.Name = "request-repeats"
+	// TermDuringAppend reports a node that begins to save a term while it is flushing entries. In the new
+	// term, the node could act on entries that it does not have yet.
+	TermDuringAppend oracle.Name = "term-during-append"
 	// NodeStops reports a healthy node that stops by itself, or refuses to start.
 	NodeStops oracle.Name = "node-stops"
 	// UnsafeChange reports a change of members that relies on nodes that the leader cannot reach,
