@@ -20,12 +20,20 @@ const tlsHandshake = 0x16
 // errPlainNode is the reason for refusing a node that connects without TLS.
 var errPlainNode = errors.New("this cluster requires TLS between nodes; start the connecting node with --tls-cert, --tls-key and --tls-ca")
 
+// newServerTLS returns the configuration for all incoming connections. They must share it, because it
+// holds the keys of the session tickets with which clients avoid a full handshake.
+func newServerTLS() *tls.Config {
+	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		return hello.Conn.(*handshakeSocket).admit(hello)
+	}}
+}
+
 // acceptTLS performs the server side of the TLS handshake. The negotiated ALPN protocol shows
 // whether the peer is a node, which must present a certificate, or a client.
 func (c *conn) acceptTLS(ctx context.Context, own *certs.Node) (isNode bool, err error) {
 	handshake := &handshakeSocket{socket: socket{c}, config: own.Server()}
 	defer handshake.endTurn()
-	c.secure = tls.Server(handshake, &tls.Config{GetConfigForClient: handshake.admit})
+	c.secure = tls.Server(handshake, c.transport.serverTLS)
 	if err := c.secure.HandshakeContext(ctx); err != nil {
 		return false, fmt.Errorf("TLS handshake failed: %w", err)
 	}

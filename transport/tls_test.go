@@ -85,6 +85,29 @@ func TestTransport_TLS_OneAddress(t *testing.T) {
 	})
 }
 
+func TestTransport_TLS_ResumesTheSessionsOfClientsOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, m := t.TempDir(), memory.New()
+		serveHTTP(t, open(t, "n1", m.Host("n1:1"), "n1:1", certified(t, dir, "n1")))
+		var node Config
+		certified(t, dir, "n2")(&node)
+		for peer, config := range map[string]*tls.Config{"client": trusting(t, dir, "n1"), "node": node.TLS.Client("n1")} {
+			config.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+			for _, want := range []bool{false, peer == "client"} {
+				c, err := overTLS{m.Host(peer), config}.Dial(soon(t), "n1:1")
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.AfterFunc(time.Second, func() { c.Close() })
+				_, _ = c.Read(make([]byte, 1)) // Reading processes the ticket.
+				if got := c.(*tls.Conn).ConnectionState().DidResume; got != want {
+					t.Errorf("the %s has resumed a session: %v, want %v", peer, got, want)
+				}
+			}
+		}
+	})
+}
+
 // A peer without a certificate from the cluster's CA cannot open a Raft connection. A node that
 // tries receives an error that names the cause.
 func TestTransport_TLS_RejectsPeersWithoutClusterCertificate(t *testing.T) {

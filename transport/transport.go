@@ -3,6 +3,7 @@ package transport
 import (
 	"container/list"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -67,6 +68,7 @@ type Transport struct {
 	disconnects chan struct{} // buffered 1; see Disconnects
 
 	handshakes        *overload.Turns // see handshakeSocket
+	serverTLS         *tls.Config     // see newServerTLS
 	refusedHandshakes atomic.Uint64
 
 	// ctx is canceled when Close begins, which interrupts dials and retry delays.
@@ -98,7 +100,7 @@ func Open(cfg Config) (*Transport, error) {
 	}
 	t := &Transport{
 		cfg: cfg, listener: listener, addr: advertised(cfg, listener),
-		warnings: warnings{logger: cfg.Logger}, handshakes: overload.NewTurns(),
+		warnings: warnings{logger: cfg.Logger}, handshakes: overload.NewTurns(), serverTLS: newServerTLS(),
 		conns: make(map[*conn]struct{}), unidentified: list.New(),
 		inbound: make(map[string]int), disconnects: make(chan struct{}, 1),
 		links: faulty.New(cfg.Lab, func() map[string]string { return cfg.Self().Listed }),
