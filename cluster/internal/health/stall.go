@@ -149,7 +149,7 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 		// Each voter reports its own speed, so that a bad link of the leader does not make it look slow.
 		id := replica.NodeID(s.ID)
 		c := n.cfg.Contact(id)
-		if c.IsReachable() && c.WorkTime() >= min(batch.work/2, replica.SlowCommit) {
+		if c.IsReachable() && c.WorkTime() >= min(batch.work/3, replica.SlowCommit) {
 			slow = append(slow, id)
 		}
 	}
