@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -66,6 +67,8 @@ func TestCatchUp_FormerLeaderWithUncommittedBatch_CompletesAMajority(t *testing.
 type proxy struct {
 	to   []string     // IDs of the nodes behind the proxy
 	rate atomic.Int64 // bytes per second; 0 means no limit
+	// jitter is the longest random delay of a write, as a time.Duration.
+	jitter atomic.Int64
 
 	// If isShared is set, all connections to a node wait in one queue. Otherwise each has the full rate.
 	isShared  bool
@@ -132,9 +135,10 @@ type proxyConn struct {
 }
 
 func (c *proxyConn) Write(p []byte) (int, error) {
+	jitter := time.Duration(rand.Int64N(c.proxy.jitter.Load() + 1))
 	for data := range slices.Chunk(bytes.Clone(p), 4096) {
 		select {
-		case c.buffer <- packet{data, c.proxy.enqueue(c.queue, len(data))}:
+		case c.buffer <- packet{data, c.proxy.enqueue(c.queue, len(data)).Add(jitter)}:
 		case <-c.closed:
 			return 0, net.ErrClosed
 		}
@@ -309,6 +313,76 @@ func TestCatchUp_OverPathThatBecomesLonger_KeepsItsSpeed(t *testing.T) {
 		time.Sleep(150 * time.Millisecond)
 		c.DelayAll(150 * time.Millisecond)
 		mustCatchUp(t, c.Node("n3"), n1, 25*time.Second)
+	})
+}
+
+// The delay of a fast link varies, as on a busy wireless network. Smaller parts would not help.
+func TestCatchUp_WithJitter_KeepsItsSpeed(t *testing.T) {
+	const runs, limit = 9, 7 * time.Second
+	var times []time.Duration
+	for range runs {
+		synctest.Test(t, func(t *testing.T) {
+			p := &proxy{to: []string{"n3"}}
+			c := clustertest.New(t, 3, p.options(true))
+			n1 := leaveBehind(t, c, 1500)
+			p.jitter.Store(int64(300 * time.Millisecond))
+			defer p.jitter.Store(0)
+			began := time.Now()
+			mustCatchUp(t, c.Start("n3"), n1, 2*time.Minute)
+			times = append(times, time.Since(began))
+		})
+	}
+	if slices.Sort(times); times[runs/2] > limit {
+		t.Errorf("the follower needed %v, want a median of at most %v", times, limit)
+	}
+}
+
+// The parts of a saturated link leave room for its rate to fall.
+func TestCatchUp_OverLinkThatBecomesSlower_KeepsTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &proxy{to: []string{"n3"}, isShared: true}
+		c := clustertest.New(t, 3, p.options(true))
+		n1 := leaveBehind(t, c, 500)
+		term := n1.Status().Term
+		p.rate.Store(250_000)
+		n3 := c.Start("n3")
+		time.Sleep(time.Second)
+		c.Crash("n2")
+		time.Sleep(3 * time.Second)
+		p.rate.Store(110_000)
+		mustCatchUp(t, n3, n1, time.Minute)
+		if got := n1.Status().Term; got != term {
+			t.Errorf("the term has changed from %d to %d", term, got)
+		}
+	})
+}
+
+// While n3 receives a snapshot, the leader writes many more entries than it normally keeps.
+func TestCatchUp_SnapshotOutlastsTheTrailingLog_NeedsNoSecondSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &proxy{to: []string{"n3"}}
+		c := clustertest.New(t, 3, p.options(true))
+		n1 := leaveBehind(t, c, 100)
+		p.rate.Store(80_000) // The snapshot takes 5 s.
+		defer p.rate.Store(0)
+		n3 := c.Start("n3")
+		write := func(d time.Duration) {
+			for began := time.Now(); time.Since(began) < d; time.Sleep(20 * time.Millisecond) {
+				if _, err := n1.Write(ctx, lease.Write{Register: "r", Value: "v"}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		write(9 * time.Second)
+		if behind := n1.Applied().Index - n3.Applied().Index; behind > 10 {
+			t.Errorf("n3 is %d entries behind, want at most 10", behind)
+		}
+
+		c.Crash("n3") // It has caught up, so the leader keeps no entries for it any more.
+		write(5 * time.Second)
+		if page, err := n1.Log(0, 1); err != nil || page.Last-page.First > 150 {
+			t.Errorf("the leader keeps the entries from %d to %d (error: %v), want at most 150", page.First, page.Last, err)
+		}
 	})
 }
 

@@ -28,8 +28,8 @@
 // another (routes.go).
 //
 // The diagram omits the workarounds for leadership transfer (transfer.go), for an election on demand
-// (campaign.go), for a restart (recovery.go, backlog.go), and for flushing during replication
-// (overlap.go). A few workarounds are in other packages:
+// (campaign.go), for a restart (recovery.go, backlog.go), for compaction (compaction.go), and for
+// flushing during replication (overlap.go). A few workarounds are in other packages:
 //
 //   - transport/progress.go lets a request take as long as it makes progress, because the library's
 //     fixed timeout would end the same request forever on a slow link. With TLS, the link must carry

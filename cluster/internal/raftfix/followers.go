@@ -17,6 +17,7 @@ type follower struct {
 	sentAt    time.Time // when the latest confirmed request was sent
 	rejected  uint64    // index at which the search for a matching entry began; see skipConflicts
 	pace      pace
+	snapshot  sentSnapshot // zero unless the follower is catching up from a snapshot
 }
 
 // followers holds the latest record of each follower.

@@ -30,6 +30,9 @@ import (
 // A heartbeat is also late if the path has become longer, and then smaller parts would not help. So
 // now and then the leader sends no part until it has measured the round trip again.
 //
+// Smaller parts do not help against jitter either. So the leader tolerates every delay that the
+// heartbeat timeout allows, until it has evidence that its own parts fill a queue (pace.allowance).
+//
 // The goroutine that replicates to a follower begins its parts. It races with the goroutine that sends
 // the heartbeats to confirm them, and only the first confirmation counts.
 
@@ -42,7 +45,10 @@ const (
 	// entryOverhead is roughly the encoded size of an entry without its data.
 	entryOverhead = 64
 	// narrowFor is how long a link counts as narrow after a part has failed or delayed a heartbeat.
+	// A link counts as saturated for the same time.
 	narrowFor = time.Minute
+	// steadyParts is how many parts in a row must take the intended time to show that a link is saturated.
+	steadyParts = 3
 )
 
 // pace is what a term has shown about the link to a follower. It is guarded by followers.mu.
@@ -52,6 +58,9 @@ type pace struct {
 	unconfirmed *part // nil if there is no such part
 
 	narrowAt time.Time // when a part last failed or delayed a heartbeat; outlasts the term
+
+	saturatedAt time.Time // when the parts last filled the link; outlasts the term
+	steady      int       // number of consecutive parts that took the intended time
 
 	heartbeatAt time.Time     // when the heartbeat in flight was sent, or zero
 	isConnected bool          // the previous heartbeat has succeeded, so the next heartbeat need not dial
@@ -73,28 +82,49 @@ func (p *pace) begin(size int) *part {
 	return p.unconfirmed
 }
 
-// confirm records that a part, which may be nil, has left the queue. It chooses the limit so that a
-// part occupies the link for a third of the heartbeat timeout. That is longer than the pause between
-// two heartbeats, so the pause alone never keeps the limit from growing. Only a late heartbeat lowers
-// the limit, because a request also waits for the follower's disk.
+// allowance returns how long a part should occupy the link, and by how much it may delay a heartbeat.
+//
+// At first, both are nearly all that the heartbeat timeout leaves after a round trip and the pause
+// between two heartbeats. A saturated link gets a third of the timeout, so that its rate can fall
+// without causing an election. That is still longer than the pause, so the pause alone never keeps the
+// limit from growing.
+func (p *pace) allowance(heartbeatTimeout time.Duration) (target, margin time.Duration) {
+	target, margin = heartbeatTimeout/3, heartbeatTimeout/9
+	if time.Since(p.saturatedAt) < narrowFor {
+		return target, margin
+	}
+	spare := heartbeatTimeout*4/5 - p.roundTrip
+	return max(target, spare*4/5), max(margin, spare*9/10)
+}
+
+// confirm records that a part, which may be nil, has left the queue, and chooses the next limit. Only a
+// late heartbeat lowers the limit, because a request also waits for the follower's disk.
 func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	if sent == nil || sent != p.unconfirmed {
 		return
 	}
 	p.unconfirmed = nil
 	close(sent.confirmed)
-	target := heartbeatTimeout / 3
+	target, margin := p.allowance(heartbeatTimeout)
 	took := max(time.Since(sent.sentAt)-p.roundTrip, target/partGrowth)
 	fits := int(float64(sent.size) * target.Seconds() / took.Seconds())
-	isLate := p.isHeartbeatLate(target / 3)
+	isLate := p.isHeartbeatLate(margin)
 	isHeldBack := isLate && sent.size >= p.limit
 	if isHeldBack && p.measuring == nil && time.Since(p.measuredAt) > 4*heartbeatTimeout {
 		p.measuring = make(chan struct{})
 	}
-	if isLate && took > target {
+	if p.isHeartbeatLate(heartbeatTimeout/9) && took > heartbeatTimeout/3 {
 		p.narrowAt = time.Now()
 	}
-	if fits > p.limit || isLate && took > target {
+	// The time of a part is predictable if the link's rate determines it, and not if jitter does.
+	if p.steady++; (took - target).Abs() > target/10 {
+		p.steady = 0
+	}
+	isTooLarge := isLate && took > target
+	if isTooLarge || p.steady >= steadyParts {
+		p.saturatedAt = time.Now()
+	}
+	if isTooLarge || fits > p.limit {
 		p.limit = max(fits, minPartBytes)
 	}
 }
@@ -119,11 +149,12 @@ func (p *pace) restartLimit() int { return min(cmp.Or(p.limit, firstPartBytes), 
 // nextTerm returns the pace with which a later term begins. A part that is still unconfirmed may have
 // ended the earlier term, so the next attempt is smaller.
 func (p *pace) nextTerm() pace {
-	limit, narrowAt := p.restartLimit(), p.narrowAt
+	next := pace{limit: p.restartLimit(), narrowAt: p.narrowAt, saturatedAt: p.saturatedAt, roundTrip: p.roundTrip}
 	if p.unconfirmed != nil {
-		limit, narrowAt = max(limit/partGrowth, minPartBytes), time.Now()
+		next.limit = max(next.limit/partGrowth, minPartBytes)
+		next.narrowAt, next.saturatedAt = time.Now(), time.Now()
 	}
-	return pace{limit: limit, narrowAt: narrowAt, roundTrip: p.roundTrip}
+	return next
 }
 
 // changePace changes the pace of a follower in a term, and returns the result.
@@ -227,7 +258,7 @@ type pacedSnapshot struct {
 	shim *Shim
 	to   raft.ServerID
 	term uint64
-	size int64
+	sentSnapshot
 }
 
 // WriteTo writes the snapshot in parts. It gives up when the term ends, because the follower would
@@ -235,6 +266,7 @@ type pacedSnapshot struct {
 // accepted it, so parts keep growing on a link where TCP's window, and not a queue, holds the data back.
 func (d pacedSnapshot) WriteTo(w io.Writer) (written int64, err error) {
 	s, buffer := d.shim, bufio.NewWriter(w)
+	s.followers.update(d.to, d.term, func(f *follower) { f.snapshot = d.sentSnapshot })
 	var sent *part
 	for written < d.size && err == nil {
 		size := minPartBytes // While no heartbeat gets through, small writes keep the connection alive.
