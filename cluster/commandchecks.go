@@ -23,6 +23,9 @@ import (
 // below enqueueTimeout, so that a renewal finds room in time.
 const burstWait = 400 * time.Millisecond
 
+// holdersRoom is the part of a batch that a flood leaves free, so that a renewal fits into the next batch.
+const holdersRoom = maxBatch / 8
+
 // priority says how early a command gives way under overload.
 type priority int
 
@@ -67,10 +70,11 @@ func holderPriority(t *lease.Table, holder string, grants ...lease.Renewal) prio
 	return followUp
 }
 
-// admit returns errOverloaded if the command must give way to more important work.
-func (pr *proposer) admit(c lease.Command) error {
-	fullBatches := (int64(len(pr.queue)) + pr.load.blocked.Load()) / maxBatch
-	if fullBatches == 0 { // The command fits into the next batch, and a smaller batch would be no faster.
+// admit returns errOverloaded if a command with the given size must give way to more important work.
+func (pr *proposer) admit(c lease.Command, size int64) error {
+	fullBatches := (int64(len(pr.queue)) + pr.load.blocked.Load() + holdersRoom) / maxBatch
+	hasRoom := pr.load.bulk.hasRoom(size)
+	if fullBatches == 0 && hasRoom { // The command fits into the next batch, and a smaller batch would be no faster.
 		return nil
 	}
 	batchesAhead := fullBatches + 1 // One more batch is being committed.
@@ -80,6 +84,8 @@ func (pr *proposer) admit(c lease.Command) error {
 	pr.node.machine.View(func(t *lease.Table) { p = priorityOf(t, c) })
 	switch {
 	case p == essential:
+	case !hasRoom:
+		return errOverloaded
 	case p == followUp && (fullBatches == 1 || wait <= burstWait):
 	case p == newWork && pr.load.gate.Admits(wait):
 	default:
@@ -93,6 +99,7 @@ var errOverloaded error = &Unavailable{overload.Code, "the leader receives more 
 // load is what the proposer knows about how fast its queue moves.
 type load struct {
 	gate    overload.Gate
+	bulk    bulk
 	blocked atomic.Int64 // number of proposals that wait for room in the queue
 	batches atomic.Int64 // number of batches that have ended
 	// lastBatch is how long the latest batch took, as a time.Duration. It is 0 if that batch left the
@@ -102,8 +109,10 @@ type load struct {
 
 func newLoad() load { return load{gate: overload.Gate{BurstWait: burstWait}} }
 
-func (pr *proposer) noteBatch(took time.Duration) {
-	if len(pr.queue) == 0 {
+func (pr *proposer) noteBatch(batch []*proposal, took time.Duration) {
+	isQueueEmpty := len(pr.queue) == 0
+	pr.load.bulk.noteBatch(batch, took, isQueueEmpty)
+	if isQueueEmpty {
 		took = 0
 	}
 	pr.load.lastBatch.Store(int64(took))
@@ -111,12 +120,13 @@ func (pr *proposer) noteBatch(took time.Duration) {
 }
 
 // markRefused sets the field refused of each proposal that must stay out of the log. The reason is a
-// condition that fails (conditions.go) or a limit (limits.go).
+// condition that fails (conditions.go), a limit (limits.go) or overload (bulk.go).
 func (pr *proposer) markRefused(batch []*proposal) {
 	pr.node.machine.View(func(t *lease.Table) {
+		dropOverdue(t, batch)
 		checks := newBatchChecks(&pr.node.cfg, t, batch)
 		for _, p := range batch {
-			if p.command != nil && pr.checkTerm(p.term) == nil { // Other proposals are not appended anyway.
+			if p.command != nil && p.refused == nil && pr.checkTerm(p.term) == nil { // Other proposals are not appended anyway.
 				p.refused = checks.accept(p.command)
 			}
 		}

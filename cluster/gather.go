@@ -20,22 +20,22 @@ const commitDelay = 2 * time.Millisecond
 func (pr *proposer) batches(ctx context.Context) iter.Seq[[]*proposal] {
 	return func(yield func([]*proposal) bool) {
 		for {
-			var rest []*proposal
+			var taken []*proposal
 			select {
 			case first := <-pr.queue:
-				rest = pr.takeBatch(first)
+				taken = pr.takeBatch(first)
 			case <-ctx.Done():
 				return
 			}
 			dequeuedAt := time.Now()
-			for len(rest) > 0 {
+			for rest := taken; len(rest) > 0; {
 				var batch []*proposal
 				batch, rest = pr.splitAtReclaim(rest, dequeuedAt) // Usually, rest is now empty; see conditions.go.
 				if !yield(batch) {
 					return
 				}
 			}
-			pr.noteBatch(time.Since(dequeuedAt))
+			pr.noteBatch(taken, time.Since(dequeuedAt))
 		}
 	}
 }
@@ -51,16 +51,16 @@ func (pr *proposer) batches(ctx context.Context) iter.Seq[[]*proposal] {
 // to client B, and A sends its next acquire. Soon afterwards, B releases the lease. A's acquire and
 // B's release then share a commit, so each change of holder costs one commit instead of two.
 func (pr *proposer) takeBatch(first *proposal) []*proposal {
-	batch := pr.appendQueued([]*proposal{first})
+	batch := pr.appendQueued(pr.take(nil, first))
 	if slices.ContainsFunc(batch, pr.isUrgent) {
 		return batch
 	}
 	delay := time.NewTimer(commitDelay)
 	defer delay.Stop()
-	for len(batch) < maxBatch {
+	for !pr.isFull(batch) {
 		select {
 		case p := <-pr.queue:
-			if batch = append(batch, p); pr.isUrgent(p) {
+			if batch = pr.take(batch, p); pr.isUrgent(p) {
 				return pr.appendQueued(batch)
 			}
 		case <-delay.C:
@@ -68,6 +68,16 @@ func (pr *proposer) takeBatch(first *proposal) []*proposal {
 		}
 	}
 	return batch
+}
+
+// take appends a proposal that has left the queue to a batch.
+func (pr *proposer) take(batch []*proposal, p *proposal) []*proposal {
+	pr.load.bulk.take(p)
+	return append(batch, p)
+}
+
+func (pr *proposer) isFull(batch []*proposal) bool {
+	return len(batch) == maxBatch || pr.load.bulk.isBatchFull()
 }
 
 // isUrgent reports whether a proposal does anything other than add a waiter to a lease. The table
@@ -85,14 +95,14 @@ func (pr *proposer) isUrgent(p *proposal) bool {
 // waits for the rest. That takes microseconds, whereas a proposal that misses this batch waits for
 // a whole fsync.
 func (pr *proposer) appendQueued(batch []*proposal) []*proposal {
-	for len(batch) < maxBatch {
+	for !pr.isFull(batch) {
 		group := batch[len(batch)-1].group
 		// Check the group before the queue. Otherwise the group's last proposals could arrive
 		// between the two checks, and miss this batch.
 		complete := group.isComplete()
 		select {
 		case p := <-pr.queue:
-			batch = append(batch, p)
+			batch = pr.take(batch, p)
 			continue
 		default:
 		}
@@ -101,7 +111,7 @@ func (pr *proposer) appendQueued(batch []*proposal) []*proposal {
 		}
 		select {
 		case p := <-pr.queue:
-			batch = append(batch, p)
+			batch = pr.take(batch, p)
 		case <-group.complete:
 		}
 	}

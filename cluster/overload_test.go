@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,8 +16,8 @@ import (
 	"leasehold/lease"
 )
 
-// With this flush time on every node, a cluster commits at most 5,120 entries per second.
-const slowFlush = 200 * time.Millisecond
+// With this flush time on every node, a cluster commits about 5,000 entries per second.
+const slowFlush = 150 * time.Millisecond
 
 func isOverloaded(err error) bool {
 	e, ok := errors.AsType[*cluster.Unavailable](err)
@@ -215,6 +216,85 @@ func TestOverload_RefusesOnlyNewWork(t *testing.T) {
 		if answers[0].Err != nil || !isOverloaded(answers[1].Err) || answers[2].Err != nil {
 			t.Errorf("a renewal, an acquire and a release returned %v, %v and %v; want only the acquire refused",
 				answers[0].Err, answers[1].Err, answers[2].Err)
+		}
+	})
+}
+
+// floodWithBatches lets clients send batches for the duration d. Each client waits for the response, and
+// pauses after an error. Meanwhile, one holder renews as often as it can. The result is the longest
+// time without a confirmed renewal.
+func floodWithBatches(t *testing.T, leader *cluster.Node, d time.Duration, clients, count, valueSize int) (gap time.Duration) {
+	g := mustAcquire(t, leader, acquire("held", "h", "1", time.Hour))
+	confirmed, end := time.Now(), time.Now().Add(d)
+	var flood sync.WaitGroup
+	defer flood.Wait()
+	for client := range clients {
+		flood.Go(func() {
+			for round := 0; time.Now().Before(end); round++ {
+				commands := acquires(fmt.Sprint("client", client), count, valueSize)
+				for i, c := range commands { // Otherwise the acquires would count as retries.
+					fresh := c.(lease.Acquire)
+					fresh.RequestID = fmt.Sprint(round)
+					commands[i] = fresh
+				}
+				if _, err := leader.Batch(ctx, commands); err != nil {
+					time.Sleep(500 * time.Millisecond)
+				}
+			}
+		})
+	}
+	for ; time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		if _, err := leader.Renew(ctx, lease.Renew{Name: "held", Holder: "h", Token: g.Token}); err == nil {
+			gap, confirmed = max(gap, time.Since(confirmed)), time.Now()
+		}
+	}
+	return max(gap, time.Since(confirmed))
+}
+
+// The links carry 10 Mbit/s, so they would need 13 s for the first burst alone.
+func TestOverload_LargeValues_DoNotBlockRenewals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &proxy{to: []string{"n2", "n3"}}
+		c := clustertest.New(t, 3, p.options(false))
+		n1 := transfer(t, c, "n1")
+		p.rate.Store(1_250_000)
+		defer p.rate.Store(0)
+		if gap := floodWithBatches(t, n1, 12*time.Second, 20, 200, 4000); gap > 4*time.Second {
+			t.Errorf("no renewal was confirmed for %v, want at most 4s", gap)
+		}
+	})
+}
+
+// A single client causes no overload, however slow its batches are.
+func TestOverload_LargeBatchesOfOneClient_AreServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &proxy{to: []string{"n2", "n3"}}
+		c := clustertest.New(t, 3, p.options(false))
+		n1 := transfer(t, c, "n1")
+		p.rate.Store(1_000_000)
+		defer p.rate.Store(0)
+		for i := range 3 {
+			mustBatch(t, n1, acquires(fmt.Sprint("batch", i), 256, 4000))
+		}
+	})
+}
+
+// No other node would be a better leader.
+func TestOverload_WithEqualDisks_CausesNoElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		leader := c.Leader()
+		term := leader.Status().Term
+		for _, id := range c.Running() {
+			c.Disk(id).SetBefore(func(clustertest.Write) error {
+				time.Sleep(540*time.Millisecond + rand.N(120*time.Millisecond))
+				return nil
+			})
+		}
+		defer slowDisks(c, 0, c.Running()...)
+		floodWithBatches(t, leader, 40*time.Second, 12, 256, 0)
+		if got := c.Leader().Status().Term; got != term {
+			t.Errorf("the term has changed from %d to %d", term, got)
 		}
 	})
 }
