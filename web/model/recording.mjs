@@ -6,13 +6,14 @@ import { clusterAt } from './cluster.mjs';
 import { limitTo, offsetsOf, redateLog, snapshot } from './history.mjs';
 import { alignMessages } from './messages.mjs';
 import { boundOf, milestones } from './milestones.mjs';
-import { isRejection } from './progress.mjs';
+import { isRejection, lastIndexOf } from './progress.mjs';
 import { isVote, lastAtMost, stepsBetween } from './steps.mjs';
 
 /** @import { Ballot } from './ballot.mjs' */
 /** @import { History } from './history.mjs' */
 /** @import { Message } from './messages.mjs' */
 /** @import { Election, Milestone } from './milestones.mjs' */
+/** @import { Step } from './steps.mjs' */
 /** @import { Member } from './wire.mjs' */
 
 /** @typedef {{t: number, x: number}} Knot A time, and its position on the axis from 0 to 1. */
@@ -33,6 +34,7 @@ import { isVote, lastAtMost, stepsBetween } from './steps.mjs';
 export const idleGap = 25;
 
 const longestPrelude = 5000;
+const longestFlush = 10_000;
 const mostOtherRounds = 5;
 const mostMessages = 24;
 
@@ -169,9 +171,9 @@ function recordingOf(history, messages, ballots, election) {
   const last = Math.max(...times);
   const first = Math.min(...times);
   const changes = boots.flatMap((boot) => boot.changes.map(({ ms }) => ms + boot.offset));
-  const appends = messages.filter((message) => message.request.entries).map((message) => appendTime(history, message));
+  const appends = messages.filter((message) => message.request.entries).map((message) => appendTime(history, message)).filter(Number.isFinite);
   const from = Math.min(first, ...appends, ...changes.filter((t) => t < first && t > first - idleGap)) - 0.2;
-  const to = commitTime(history, messages, last) + 0.2;
+  const to = commitTime(history, messages, Math.max(last, ...appends)) + 0.2;
   const marks = milestones(history, to).filter((mark) => mark.t >= from && !boundOf(mark));
   const events = [...times, ...appends, ...changes, ...marks.map(({ t }) => t)].filter((t) => from < t && t < to);
   return { history, election, messages, ballots, milestones: marks, axis: axisOf([from, ...events, to], flights, election?.lostAt ?? NaN), from, to };
@@ -179,22 +181,28 @@ function recordingOf(history, messages, ballots, election) {
 
 /**
  * Returns when the sender of an AppendEntries stored its last entry, or when it sent the request if
- * that was much later.
+ * that was much later. A leader sends an entry while it flushes, so the time can also be after the
+ * request. It is NaN if the trace does not show the end of that flush.
  * @param {History} history
  * @param {Message} message
  */
 export function appendTime(history, { from, sent, request }) {
-  const index = (request.log_index ?? 0) + (request.entries ?? 0);
+  const index = lastIndexOf(request);
+  const isFlushing = request.type === 'sent' && request.last_index < index;
+  const storesEntry = (/** @type {Step} */ { record }) => {
+    const { stored, term, log_index: first = 0, entries = 0 } = record ?? {};
+    return stored === 'append' && term === request.request_term && first <= index && index < first + entries;
+  };
   for (const boot of history.nodes.get(from)?.boots ?? []) {
-    const step = stepsBetween(boot, sent - idleGap, sent).findLast(({ record }) => record?.stored === 'append' && (record.log_index ?? 0) <= index);
+    const step = stepsBetween(boot, sent - idleGap, sent + longestFlush).find(storesEntry);
     if (step) return step.ms + boot.offset;
   }
-  return sent;
+  return isFlushing ? NaN : sent;
 }
 
 /**
  * Returns when the leader first reported the recorded entries as committed, if that was soon after
- * the last message. Otherwise it returns the time of the last message.
+ * the last message or flush. Otherwise it returns the time of that last event.
  * @param {History} history
  * @param {Message[]} messages
  * @param {number} last

@@ -7,10 +7,10 @@ import { recordedFlights } from '../model/flights.mjs';
 import { newHistory, record } from '../model/history.mjs';
 import { lastElection, milestones } from '../model/milestones.mjs';
 import { Player } from '../model/player.mjs';
-import { flightsOf, positionOf, recordElection, recordExchange, timeAt } from '../model/recording.mjs';
+import { appendTime, flightsOf, positionOf, recordElection, recordExchange, timeAt } from '../model/recording.mjs';
 import { cellFinder } from '../model/table.mjs';
 import { chaptersOf } from '../scenarios/crash.mjs';
-import { failover, failoverHistory, random } from './raftfixtures.mjs';
+import { failover, failoverHistory, fakeNodes, pollAll, random } from './raftfixtures.mjs';
 
 const recordingOf = (history) => recordElection(history, lastElection(milestones(history, Infinity)));
 
@@ -137,4 +137,22 @@ test('a replay pairs its messages even if polls were read long after they had ar
       assert.ok(messages.length > 0 && messages.every(({ receipt }) => receipt), `an exchange lacks receipts, with ${what}`);
     }
   }
+});
+
+test('a replay shows an entry on the leader only after its flush', () => {
+  const nodes = fakeNodes(3);
+  const [n1, n2] = nodes;
+  n1.append(990, 4, 2, 'renew');
+  n1.call(n2, { rpc: 'append_entries', request_term: 2, log_index: 4, log_term: 2, entries: 1 }, [1000, 1000.2, 1002]);
+  n2.append(1001, 5, 2, 'acquire');
+  n1.append(1500, 5, 2, 'acquire');
+
+  const during = recordExchange(pollAll(nodes, 1400), 999, 1);
+  assert.equal(appendTime(during.history, during.messages[0]), NaN);
+  assert.ok(during.to < 1100, `the recording ends at ${during.to}`);
+
+  const after = recordExchange(pollAll(nodes, 2000), 999, 1);
+  assert.equal(Math.round(appendTime(after.history, after.messages[0]) - after.messages[0].sent), 500);
+  const leaderEnd = (t) => clusterAt(after.history, t).nodes[0].lastIndex;
+  assert.deepEqual([leaderEnd(1400), leaderEnd(after.to)], [4, 5]);
 });

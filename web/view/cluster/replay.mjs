@@ -85,8 +85,8 @@ export function replayLanes(recording, frame) {
 function appendsOf({ history, messages }) {
   const appends = messages.filter(({ request }) => request.entries).map((message) => {
     const { log_index: previous = 0, entries = 0 } = message.request;
-    return { node: message.from, t: appendTime(history, message), term: message.term, first: previous + 1, last: previous + entries };
-  });
+    return { node: message.from, t: appendTime(history, message), sent: message.sent, term: message.term, first: previous + 1, last: previous + entries };
+  }).filter(({ t }) => !Number.isNaN(t));
   let covered = 0;
   return appends.sort((a, b) => a.last - b.last).flatMap((append) => {
     if (append.last <= covered) return [];
@@ -137,7 +137,7 @@ function arrow(x1, y1, x2, y2, classes, width, shortfall) {
  */
 function phasesOf(recording) {
   const { history, election, ballots, messages, milestones } = recording;
-  const [append] = appendsOf(recording);
+  const append = appendsOf(recording).at(election ? -1 : 0);
   const first = (/** @type {(message: Message) => boolean} */ test, /** @type {string} */ label) =>
     messages.filter(test).slice(0, 1).map(({ sent }) => ({ t: sent, texts: [label] }));
   return [
@@ -153,7 +153,7 @@ function phasesOf(recording) {
     ...first((message) => message.rpc === 'timeout_now', 'TimeoutNow'),
     ...first((message) => message.rpc === 'install_snapshot', 'InstallSnapshot'),
     ...first(isHeartbeat, 'Heartbeats'),
-    ...append ? [{ t: election ? appendsOf(recording).at(-1)?.t ?? append.t : append.t, texts: election ? ['Appends no-op, then lead', 'Appends'] : ['AppendEntries'] }] : [],
+    ...append ? [{ t: Math.min(append.t, append.sent), texts: election ? ['Appends no-op, then lead', 'Appends'] : ['AppendEntries'] }] : [],
   ];
 }
 
