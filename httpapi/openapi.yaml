@@ -2099,7 +2099,7 @@ components:
         leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: Null while no leader is known.}
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
         life_id: {type: string, description: Identifies the history of the cluster since it was formed or last restored. It is the same on all nodes. A restore keeps `cluster_id` and changes `life_id`. Absent until the node has a cluster.}
-        last_index: {$ref: '#/components/schemas/Index', description: The index of the last entry in the node's log.}
+        last_index: {$ref: '#/components/schemas/Index', description: The index of the last entry that the node has stored in its log.}
         commit_index: {$ref: '#/components/schemas/Index', description: The highest index that the node knows to be committed.}
         applied_index: {$ref: '#/components/schemas/Index', description: The index up to which the node has applied the log.}
         snapshot_index: {$ref: '#/components/schemas/Index', description: The index of the node's latest snapshot. 0 if it has no snapshot.}
