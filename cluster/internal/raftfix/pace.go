@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"io"
+	"math"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -47,7 +48,7 @@ const (
 	// narrowFor is how long a link counts as narrow after a part has failed or delayed a heartbeat.
 	// A link counts as saturated for the same time.
 	narrowFor = time.Minute
-	// steadyParts is how many parts in a row must take the intended time to show that a link is saturated.
+	// steadyParts is how many parts in a row must repeat the previous rate to show that a link is saturated.
 	steadyParts = 3
 )
 
@@ -60,7 +61,8 @@ type pace struct {
 	narrowAt time.Time // when a part last failed or delayed a heartbeat; outlasts the term
 
 	saturatedAt time.Time // when the parts last filled the link; outlasts the term
-	steady      int       // number of consecutive parts that took the intended time
+	rate        float64   // of the latest part, in bytes per second
+	steady      int       // see steadyParts
 
 	heartbeatAt time.Time     // when the heartbeat in flight was sent, or zero
 	isConnected bool          // the previous heartbeat has succeeded, so the next heartbeat need not dial
@@ -107,7 +109,8 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	close(sent.confirmed)
 	target, margin := p.allowance(heartbeatTimeout)
 	took := max(time.Since(sent.sentAt)-p.roundTrip, target/partGrowth)
-	fits := int(float64(sent.size) * target.Seconds() / took.Seconds())
+	rate := float64(sent.size) / took.Seconds()
+	fits := int(rate * target.Seconds())
 	isLate := p.isHeartbeatLate(margin)
 	isHeldBack := isLate && sent.size >= p.limit
 	if isHeldBack && p.measuring == nil && time.Since(p.measuredAt) > 4*heartbeatTimeout {
@@ -116,10 +119,14 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	if p.isHeartbeatLate(heartbeatTimeout/9) && took > heartbeatTimeout/3 {
 		p.narrowAt = time.Now()
 	}
-	// The time of a part is predictable if the link's rate determines it, and not if jitter does.
-	if p.steady++; (took - target).Abs() > target/10 {
+	// The rate is repeatable if the link determines it, and not if jitter does. A shorter time is only
+	// the pause between two heartbeats.
+	if took > heartbeatTimeout/4 && math.Abs(rate-p.rate) < rate/25 {
+		p.steady++
+	} else {
 		p.steady = 0
 	}
+	p.rate = rate
 	isTooLarge := isLate && took > target
 	if isTooLarge || p.steady >= steadyParts {
 		p.saturatedAt = time.Now()
