@@ -27,7 +27,7 @@ const (
 	// safeBatch is the size that a batch may have on any link. It fits the largest batch of a client.
 	safeBatch = 5 * bulkyBatch
 	// bulkWait is how long the queued bytes may take. A renewal may wait for two such batches.
-	bulkWait = responseTimeout / 3
+	bulkWait = responseTimeout * 2 / 5
 )
 
 // bulk is what the proposer knows about the bytes in its queue.
@@ -45,10 +45,25 @@ func sizeOf(c lease.Command) int64 {
 	return int64(len(fsm.EncodeCommand(c)))
 }
 
-// hasRoom reports whether a command of the given size may join the queue.
-func (b *bulk) hasRoom(size int64) bool {
-	limit := b.limit.Load()
-	return size <= largeCommand || limit == 0 || b.queued.Load() < limit
+// admitBytes returns errOverloaded if a large command must not join the queue. A client's batch is
+// checked only once, because it would otherwise be refused on account of its own bytes.
+func (pr *proposer) admitBytes(p *proposal) error {
+	if p.size <= largeCommand || p.group != nil && p.group.hasRoom {
+		return nil
+	}
+	limit, queued := pr.load.bulk.limit.Load(), pr.load.bulk.queued.Load()
+	if limit == 0 || queued < limit {
+		if p.group != nil {
+			p.group.hasRoom = true
+		}
+		return nil
+	}
+	var rank priority
+	pr.node.machine.View(func(t *lease.Table) { rank = priorityOf(t, p.command) })
+	if rank == essential || rank == followUp && queued < limit+limit/4 {
+		return nil
+	}
+	return errOverloaded
 }
 
 // take moves the bytes of a proposal from the queue to the current batch.

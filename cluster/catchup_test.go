@@ -345,6 +345,7 @@ func TestCatchUp_OverLinkThatBecomesSlower_KeepsTheLeader(t *testing.T) {
 		n1 := leaveBehind(t, c, 500)
 		term := n1.Status().Term
 		p.rate.Store(250_000)
+		p.jitter.Store(int64(30 * time.Millisecond))
 		n3 := c.Start("n3")
 		time.Sleep(time.Second)
 		c.Crash("n2")

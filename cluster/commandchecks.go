@@ -12,7 +12,7 @@ import (
 // The leader refuses some commands without writing them to the log. It does so at two moments:
 //
 //   - Before a command joins the proposer's queue, admit refuses it if the queue is too slow for the
-//     command's priority.
+//     command's priority. bulk.go does the same for large commands.
 //   - Just before a batch goes to Raft, markRefused makes the checks that need the table as it will be
 //     when each command is applied.
 //
@@ -23,7 +23,8 @@ import (
 // below enqueueTimeout, so that a renewal finds room in time.
 const burstWait = 400 * time.Millisecond
 
-// holdersRoom is the part of a batch that a flood leaves free, so that a renewal fits into the next batch.
+// holdersRoom is the part of a batch that a lasting flood leaves free, so that a renewal fits into the
+// next batch.
 const holdersRoom = maxBatch / 8
 
 // priority says how early a command gives way under overload.
@@ -70,11 +71,14 @@ func holderPriority(t *lease.Table, holder string, grants ...lease.Renewal) prio
 	return followUp
 }
 
-// admit returns errOverloaded if a command with the given size must give way to more important work.
-func (pr *proposer) admit(c lease.Command, size int64) error {
-	fullBatches := (int64(len(pr.queue)) + pr.load.blocked.Load() + holdersRoom) / maxBatch
-	hasRoom := pr.load.bulk.hasRoom(size)
-	if fullBatches == 0 && hasRoom { // The command fits into the next batch, and a smaller batch would be no faster.
+// admit returns errOverloaded if the command must give way to more important work.
+func (pr *proposer) admit(c lease.Command) error {
+	queued := int64(len(pr.queue)) + pr.load.blocked.Load()
+	if pr.load.gate.IsStrict() {
+		queued += holdersRoom
+	}
+	fullBatches := queued / maxBatch
+	if fullBatches == 0 { // The command fits into the next batch, and a smaller batch would be no faster.
 		return nil
 	}
 	batchesAhead := fullBatches + 1 // One more batch is being committed.
@@ -84,8 +88,6 @@ func (pr *proposer) admit(c lease.Command, size int64) error {
 	pr.node.machine.View(func(t *lease.Table) { p = priorityOf(t, c) })
 	switch {
 	case p == essential:
-	case !hasRoom:
-		return errOverloaded
 	case p == followUp && (fullBatches == 1 || wait <= burstWait):
 	case p == newWork && pr.load.gate.Admits(wait):
 	default:

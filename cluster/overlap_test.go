@@ -12,6 +12,8 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
+	"leasehold/fsm"
+	"leasehold/lease"
 )
 
 // heldFlush is an acquire of the lease "job" whose flush on the leader lasts until the test ends it.
@@ -163,6 +165,52 @@ func TestOverlap_TransferWaitsForTheFlush(t *testing.T) {
 		}
 		if got := token(c.Leader(), "job"); got != f.index {
 			t.Errorf("the next leader shows the token %d, want %d", got, f.index)
+		}
+	})
+}
+
+// An operator moves the leadership away from a slow disk. The followers must not seem to be down.
+func TestOverlap_TransferDuringASlowFlush_Succeeds(t *testing.T) {
+	withBothLogs(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		old, next := c.Leader(), c.Follower()
+		f := holdFlush(c, old)
+		time.AfterFunc(1300*time.Millisecond, func() { f.end(nil) })
+		if _, err := old.Transfer(ctx, next.ID()); err != nil {
+			t.Errorf("transfer: %v", err)
+		}
+	})
+}
+
+// A commit needs two flushes here, which together exceed the time after which a leader counts as stalled.
+func TestOverlap_EndOfAFlush_CountsAsProgress(t *testing.T) {
+	withBothLogs(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		leader := c.Leader()
+		term := leader.Status().Term
+		slowDisks(c, 9*time.Second, c.Running()...)
+		defer slowDisks(c, 0, c.Running()...)
+		for range 2 {
+			leader.Raft().Apply(fsm.EncodeCommand(lease.Release{Name: "absent", Holder: "h", Token: 1}), 0)
+			synctest.Wait()
+		}
+		time.Sleep(20 * time.Second)
+		if s := leader.Status(); s.Term != term || s.Role != cluster.Leader {
+			t.Errorf("the leader of term %d is now a %s in term %d", term, s.Role, s.Term)
+		}
+	})
+}
+
+func TestOverlap_LeaderWithTheSlowestDisk_IsReplaced(t *testing.T) {
+	withBothLogs(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		old := c.Leader()
+		slowDisks(c, 800*time.Millisecond, c.Running()...)
+		slowDisks(c, 2*time.Second, old.ID())
+		defer slowDisks(c, 0, c.Running()...)
+		for i := 0; old.Status().Role == cluster.Leader; i++ {
+			if i == 10 {
+				t.Fatal("the node still leads after 10 writes have timed out")
+			}
+			old.Acquire(ctx, floodAcquire(i))
+			time.Sleep(200 * time.Millisecond)
 		}
 	})
 }

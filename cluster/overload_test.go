@@ -273,7 +273,8 @@ func TestOverload_LargeBatchesOfOneClient_AreServed(t *testing.T) {
 		n1 := transfer(t, c, "n1")
 		p.rate.Store(1_000_000)
 		defer p.rate.Store(0)
-		for i := range 3 {
+		for i := range 3 { // Other requests keep the queue from becoming empty.
+			time.AfterFunc(100*time.Millisecond, func() { n1.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1}) })
 			mustBatch(t, n1, acquires(fmt.Sprint("batch", i), 256, 4000))
 		}
 	})

@@ -184,7 +184,7 @@ func (l *leadership) confirm(ctx context.Context) error {
 // all earlier proposals have ended, which may take as long as a write. So if the read does not show
 // an earlier request, that request can no longer take effect.
 func (l *leadership) confirmAll(ctx context.Context) error {
-	if err := l.node.proposer.admit(nil, 0); err != nil {
+	if err := l.node.proposer.admit(nil); err != nil {
 		return err
 	}
 	barrier := l.node.proposer.propose(&proposal{term: l.term})

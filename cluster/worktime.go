@@ -19,13 +19,15 @@ func (w *workTimers) recent() time.Duration { return w.store.recent() + w.apply.
 
 // commitMeasurement measures the commit of one batch, for the metrics and for the watchdog.
 type commitMeasurement struct {
-	node       *Node
-	began      time.Time
-	workBefore time.Duration
+	node          *Node
+	began         time.Time
+	workBefore    time.Duration
+	flushesBefore int
 }
 
 func (pr *proposer) measureCommit() commitMeasurement {
-	return commitMeasurement{node: pr.node, began: time.Now(), workBefore: pr.node.work.total()}
+	work := &pr.node.work
+	return commitMeasurement{node: pr.node, began: time.Now(), workBefore: work.total(), flushesBefore: work.store.count()}
 }
 
 func (m commitMeasurement) proposalEnded(p *proposal) {
@@ -35,7 +37,8 @@ func (m commitMeasurement) proposalEnded(p *proposal) {
 }
 
 func (m commitMeasurement) batchEnded(batch []*proposal) {
-	m.node.proposer.late.Note(batch[0].queued, m.node.work.total()-m.workBefore)
+	work := &m.node.work
+	m.node.proposer.late.Note(batch[0].queued, work.total()-m.workBefore, work.store.count()-m.flushesBefore)
 }
 
 // stopwatch measures a step that runs on one goroutine at a time.
@@ -43,6 +46,7 @@ type stopwatch struct {
 	mu            sync.Mutex // guards the fields below
 	began         time.Time  // zero unless the step is running
 	latest, total time.Duration
+	runs          int
 }
 
 func (s *stopwatch) start() {
@@ -56,6 +60,13 @@ func (s *stopwatch) stop() {
 	defer s.mu.Unlock()
 	s.latest, s.began = time.Since(s.began), time.Time{}
 	s.total += s.latest
+	s.runs++
+}
+
+func (s *stopwatch) count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.runs
 }
 
 func (s *stopwatch) sum() time.Duration {

@@ -48,3 +48,10 @@ func (g *Gate) Admits(wait time.Duration) bool {
 	g.refusedAt = time.Now()
 	return false
 }
+
+// IsStrict reports whether the gate has refused work so recently that it tolerates no burst.
+func (g *Gate) IsStrict() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return time.Since(g.refusedAt) < calmAfter
+}

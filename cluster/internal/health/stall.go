@@ -93,12 +93,15 @@ func (d *stallDetector) hasSuccessor(reports reachReports) bool {
 	})
 }
 
-// commitProgress changes whenever a leader appends, commits or applies an entry.
-type commitProgress struct{ term, last, committed, applied uint64 }
+// commitProgress changes whenever a leader appends, stores, commits or applies an entry.
+type commitProgress struct{ term, last, stored, committed, applied uint64 }
 
 func (d *stallDetector) checkProgress(l *Leadership, members []raft.Server, reports reachReports) error {
 	n := d.node
-	now := commitProgress{term: l.Term, last: n.Raft.LastIndex(), committed: n.Raft.CommitIndex(), applied: n.cfg.Applied().Index}
+	now := commitProgress{
+		term: l.Term, last: n.Raft.LastIndex(), stored: n.Shim.StoredIndex(),
+		committed: n.Raft.CommitIndex(), applied: n.cfg.Applied().Index,
+	}
 	d.stuckFor, d.successors = d.stuckFor+replica.ProbeInterval, nil
 	isBehind := func(s raft.Server) bool {
 		index, _ := n.Shim.Confirmed(s.ID)
@@ -144,12 +147,14 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 	if batch == nil || batch.number == d.lastLate {
 		return nil
 	}
+	// A voter reports the time of one flush, but the leader may have needed several flushes for the batch.
+	slowFrom := min(batch.work/time.Duration(1+max(batch.flushes, 1)), replica.SlowCommit)
 	var slow []string
 	for _, s := range members {
 		// Each voter reports its own speed, so that a bad link of the leader does not make it look slow.
 		id := replica.NodeID(s.ID)
 		c := n.cfg.Contact(id)
-		if c.IsReachable() && c.WorkTime() >= min(batch.work/3, replica.SlowCommit) {
+		if c.IsReachable() && c.WorkTime() >= slowFrom {
 			slow = append(slow, id)
 		}
 	}
@@ -169,8 +174,9 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 // lateBatch is a batch that has made a request exceed the response timeout, because the leader
 // was slow to commit it.
 type lateBatch struct {
-	number int           // counts all batches of this node
-	work   time.Duration // how long the leader took to store and apply the batch
+	number  int           // counts all batches of this node
+	work    time.Duration // how long the leader took to store and apply the batch
+	flushes int           // number of writes that stored the batch
 }
 
 // LateBatches passes the latest late batch from the proposer to the watchdog.
@@ -180,11 +186,11 @@ type LateBatches struct {
 }
 
 // Note is called when a batch has ended. Its first proposal was queued at the given time, and work is
-// how long this node took to store and apply the batch.
-func (b *LateBatches) Note(queued time.Time, work time.Duration) {
+// how long this node took to store the batch, in that many flushes, and to apply it.
+func (b *LateBatches) Note(queued time.Time, work time.Duration, flushes int) {
 	b.count++
 	if work >= slowWork && time.Since(queued) >= replica.ResponseTimeout {
-		b.latest.Store(&lateBatch{b.count, work})
+		b.latest.Store(&lateBatch{b.count, work, flushes})
 		return
 	}
 	// The watchdog counts a late batch only once a successor exists, which may be long after the

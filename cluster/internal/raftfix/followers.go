@@ -8,13 +8,14 @@ import (
 )
 
 // follower is what the requests of one term have shown about a follower. The library does not expose
-// its own records. Heartbeats count only for the pace, because they bypass the follower's main goroutine
+// its own records. A heartbeat confirms no new entry, because it bypasses the follower's main goroutine
 // and disk.
 type follower struct {
 	term uint64
 
 	confirmed uint64    // highest index up to which the follower has confirmed the leader's log
 	sentAt    time.Time // when the latest confirmed request was sent
+	withheld  uint64    // index of a confirmation that waits for the leader's flush, or 0
 	rejected  uint64    // index at which the search for a matching entry began; see skipConflicts
 	pace      pace
 	snapshot  sentSnapshot // zero unless the follower is catching up from a snapshot
@@ -47,7 +48,10 @@ func (fs *followers) update(id raft.ServerID, term uint64, change func(*follower
 
 // confirm records a successful response.
 func (f *follower) confirm(index uint64, sentAt time.Time) {
-	f.confirmed, f.sentAt, f.rejected = max(f.confirmed, index), sentAt, 0
+	f.confirmed, f.rejected = max(f.confirmed, index), 0
+	if sentAt.After(f.sentAt) {
+		f.sentAt = sentAt
+	}
 }
 
 // follower returns the record of a follower, or the zero value if this node does not lead.

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -17,12 +18,12 @@ import (
 // entries as usual, but it also counts its own copy too early. Three rules make that harmless:
 //
 //  1. A follower's confirmation reaches Raft only after the leader has flushed the same entries
-//     (Shim.AppendEntries). Every majority includes a follower, so nothing is committed, applied or put
+//     (Shim.withhold). Every majority includes a follower, so nothing is committed, applied or put
 //     in a snapshot before the leader has flushed it.
 //  2. The only voter of a cluster is a majority by itself, so it flushes before StoreLogs returns. So
 //     does a leader that stores anything but commands. The voters therefore never change while entries
 //     are queued.
-//  3. The queue is empty before this node adopts a later term (Shim.TermBegins). Only in a later term
+//  3. The queue is empty before this node adopts a later term (Shim.finishFlush). Only in a later term
 //     can the node vote, campaign, truncate its log or confirm entries to another leader.
 //
 // If the leader crashes during a flush, its followers may have entries that it lacks. Those entries are
@@ -162,6 +163,26 @@ func (l overlappedLog) GetLog(index uint64, entry *raft.Log) error {
 		return nil
 	}
 	return l.LogStore.GetLog(index, entry)
+}
+
+// withhold implements rule 1 for a request that a follower has accepted.
+func (s *Shim) withhold(id raft.ServerID, request *raft.AppendEntriesRequest) error {
+	s.followers.update(id, request.Term, func(f *follower) { f.withheld = lastMatched(request) })
+	defer s.followers.update(id, request.Term, func(f *follower) { f.withheld = 0 })
+	return s.unflushed.await(lastMatched(request))
+}
+
+// repeatWithheld is called when a follower has acknowledged a heartbeat. While a confirmation is
+// withheld, the library sends that follower nothing but heartbeats, so the follower would seem to be down
+// during a slow flush (see [Shim.Confirmed]). The heartbeat therefore repeats the confirmation, as far as
+// the leader has flushed. Only the shim's record changes, and Raft learns nothing.
+func (s *Shim) repeatWithheld(id raft.ServerID, term uint64, sentAt time.Time) {
+	stored := s.StoredIndex()
+	s.followers.update(id, term, func(f *follower) {
+		if f.withheld > 0 {
+			f.confirm(min(f.withheld, stored), sentAt)
+		}
+	})
 }
 
 // mayOverlap implements rule 2.

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"io"
-	"math"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -48,8 +47,9 @@ const (
 	// narrowFor is how long a link counts as narrow after a part has failed or delayed a heartbeat.
 	// A link counts as saturated for the same time.
 	narrowFor = time.Minute
-	// steadyParts is how many parts in a row must repeat the previous rate to show that a link is saturated.
-	steadyParts = 3
+	// slowParts is how many parts in a row must take their full time to show that a link is saturated.
+	// Jitter alone lets a part pass quickly now and then.
+	slowParts = 7
 )
 
 // pace is what a term has shown about the link to a follower. It is guarded by followers.mu.
@@ -61,8 +61,7 @@ type pace struct {
 	narrowAt time.Time // when a part last failed or delayed a heartbeat; outlasts the term
 
 	saturatedAt time.Time // when the parts last filled the link; outlasts the term
-	rate        float64   // of the latest part, in bytes per second
-	steady      int       // see steadyParts
+	slowInARow  int       // see slowParts
 
 	heartbeatAt time.Time     // when the heartbeat in flight was sent, or zero
 	isConnected bool          // the previous heartbeat has succeeded, so the next heartbeat need not dial
@@ -109,8 +108,7 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	close(sent.confirmed)
 	target, margin := p.allowance(heartbeatTimeout)
 	took := max(time.Since(sent.sentAt)-p.roundTrip, target/partGrowth)
-	rate := float64(sent.size) / took.Seconds()
-	fits := int(rate * target.Seconds())
+	fits := int(float64(sent.size) * target.Seconds() / took.Seconds())
 	isLate := p.isHeartbeatLate(margin)
 	isHeldBack := isLate && sent.size >= p.limit
 	if isHeldBack && p.measuring == nil && time.Since(p.measuredAt) > 4*heartbeatTimeout {
@@ -119,16 +117,13 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	if p.isHeartbeatLate(heartbeatTimeout/9) && took > heartbeatTimeout/3 {
 		p.narrowAt = time.Now()
 	}
-	// The rate is repeatable if the link determines it, and not if jitter does. A shorter time is only
-	// the pause between two heartbeats.
-	if took > heartbeatTimeout/4 && math.Abs(rate-p.rate) < rate/25 {
-		p.steady++
+	if took > target*9/10 {
+		p.slowInARow++
 	} else {
-		p.steady = 0
+		p.slowInARow = 0
 	}
-	p.rate = rate
 	isTooLarge := isLate && took > target
-	if isTooLarge || p.steady >= steadyParts {
+	if isTooLarge || p.slowInARow >= slowParts {
 		p.saturatedAt = time.Now()
 	}
 	if isTooLarge || fits > p.limit {

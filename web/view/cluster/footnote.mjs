@@ -41,7 +41,7 @@ export function footnote(logs, conflict) {
     (cluster.groups.length > 1 && 'Only a group with a majority of the voters can commit. Entries that a minority stores remain uncommitted.') ||
     leaseNote(logs) ||
     (replication && repairNote(replication, cellOf)) ||
-    'All nodes commit the same entries in the same order. The leader commits a new entry once a majority has stored it.';
+    'All nodes commit the same entries in the same order. The leader commits a new entry once a majority, including the leader, has stored it.';
 }
 
 /** @type {(leader: string, follower: string) => Child} */
