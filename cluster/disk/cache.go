@@ -17,7 +17,7 @@ const (
 // Raft's futures, which also hold the result of applying the entry. The garbage collector could
 // then not free that result, or an old value that only the result still refers to.
 //
-// Raft's main goroutine appends and truncates, its snapshot goroutine compacts, and any goroutine
+// One goroutine at a time appends or truncates, Raft's snapshot goroutine compacts, and any goroutine
 // reads. An entry is cached only after it was stored, and the cache is emptied before a deletion.
 // Compaction never covers an entry that is being appended, so the cache holds no deleted entry.
 type logCache struct {

@@ -31,7 +31,7 @@ func (g *Guarded) WatchFiles(ctx context.Context) error {
 
 // WatchWrites blocks until a write hangs, and then returns [ErrHung]. It returns nil when ctx ends.
 //
-// Raft's main goroutine hangs with the write, but a leader sends heartbeats from other goroutines,
+// A leader commits nothing while a write hangs, but it sends heartbeats from other goroutines,
 // so the followers would keep following a leader that cannot write. The node must therefore stop.
 func (g *Guarded) WatchWrites(ctx context.Context) error { return watch(ctx, g.writes.check) }
 

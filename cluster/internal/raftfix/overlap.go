@@ -18,18 +18,19 @@ import (
 // entries as usual, but it also counts its own copy too early. Three rules make that harmless:
 //
 //  1. A follower's confirmation reaches Raft only after the leader has flushed the same entries
-//     (Shim.withhold). Every majority includes a follower, so nothing is committed, applied or put
-//     in a snapshot before the leader has flushed it.
+//     (Shim.withhold). With two or more voters, every majority includes a follower. So the leader does
+//     not commit an entry, apply it or put it in a snapshot before the entry is flushed.
 //  2. The only voter of a cluster is a majority by itself, so it flushes before StoreLogs returns. So
 //     does a leader that stores anything but commands. The voters therefore never change while entries
 //     are queued.
 //  3. The queue is empty before this node adopts a later term (Shim.finishFlush). Only in a later term
-//     can the node vote, campaign, truncate its log or confirm entries to another leader.
+//     can the node vote, lead again, truncate its log or confirm entries to another leader. A pre-vote
+//     may happen earlier, but it binds nobody.
 //
-// If the leader crashes during a flush, its followers may have entries that it lacks. Those entries are
-// not committed, and the node never leads that term again, so it cannot create different entries with
-// the same index and term. A later leader commits or replaces them, like any other entries of a leader
-// that has crashed.
+// If the leader crashes during a flush, its followers may have entries that it lacks. It has not
+// committed those entries, and it never leads that term again, so it cannot create different entries
+// with the same index and term. A later leader commits or replaces them, like any other entries of a
+// leader that has crashed.
 
 // flushQueue holds the entries that Raft regards as stored, but that are not on the disk yet.
 //
