@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -24,17 +23,18 @@ const (
 	largeCommand = 256
 	// bulkyBatch is the size above which a batch counts as bulky.
 	bulkyBatch = maxBatch * largeCommand
-	// safeBatch is the size that a batch may have on any link. It fits the largest batch of a client.
-	safeBatch = 5 * bulkyBatch
-	// bulkWait is how long the queued bytes may take. A renewal may wait for two such batches.
-	bulkWait = responseTimeout * 2 / 5
+	// minBatchLimit is the lowest limit for the size of a batch. It fits the largest batch of a client.
+	minBatchLimit = 5 * bulkyBatch
+	// bulkWait is how long the queued bytes may take. A renewal waits for them and for the current batch.
+	bulkWait = responseTimeout / 3
 )
 
-// bulk is what the proposer knows about the bytes in its queue.
+// bulk is what the proposer knows about the bytes in its queue. Any goroutine may use its fields.
 type bulk struct {
-	queued atomic.Int64 // size of the proposals that are in the queue, or wait for room in it
-	limit  atomic.Int64 // number of bytes that can be committed within bulkWait; 0 if that is unknown
-	taken  int64        // size of the current batch; only the proposer's goroutine uses it
+	queued    atomic.Int64 // size of the proposals that are in the queue, or wait for room in it
+	taken     atomic.Int64 // size of the current batch
+	limit     atomic.Int64 // number of bytes that can be committed within bulkWait; 0 if that is unknown
+	refusedAt atomic.Pointer[time.Time]
 }
 
 // sizeOf returns the encoded size of a command, which is nil for a barrier.
@@ -45,55 +45,65 @@ func sizeOf(c lease.Command) int64 {
 	return int64(len(fsm.EncodeCommand(c)))
 }
 
-// admitBytes returns errOverloaded if a large command must not join the queue. A client's batch is
-// checked only once, because it would otherwise be refused on account of its own bytes.
+// admitBytes returns errOverloaded if a large command must not join the queue.
 func (pr *proposer) admitBytes(p *proposal) error {
-	if p.size <= largeCommand || p.group != nil && p.group.hasRoom {
+	if p.size <= largeCommand {
 		return nil
 	}
-	limit, queued := pr.load.bulk.limit.Load(), pr.load.bulk.queued.Load()
+	b := &pr.load.bulk
+	limit, queued := b.limit.Load(), b.queued.Load()
+	// A client's batch with nothing bulky ahead of it is accepted whole. Otherwise a single client could
+	// be refused on account of its own bytes.
+	if g := p.group; g != nil && (g.isAhead || queued+b.taken.Load() <= bulkyBatch) {
+		g.isAhead = true
+		return nil
+	}
 	if limit == 0 || queued < limit {
-		if p.group != nil {
-			p.group.hasRoom = true
-		}
 		return nil
 	}
 	var rank priority
 	pr.node.machine.View(func(t *lease.Table) { rank = priorityOf(t, p.command) })
-	if rank == essential || rank == followUp && queued < limit+limit/4 {
+	followUpRoom := limit / 4
+	if rank == essential || rank == followUp && queued < limit+followUpRoom {
 		return nil
 	}
+	return b.refuse()
+}
+
+// refuse records that the queue is overloaded, and returns the error for a command.
+func (b *bulk) refuse() error {
+	b.refusedAt.Store(new(time.Now()))
 	return errOverloaded
 }
 
 // take moves the bytes of a proposal from the queue to the current batch.
 func (b *bulk) take(p *proposal) {
+	b.taken.Add(p.size)
 	b.queued.Add(-p.size)
-	b.taken += p.size
 }
 
-func (b *bulk) isBatchFull() bool { return b.taken >= max(b.limit.Load(), safeBatch) }
-
-// noteBatch learns from the time that the current batch has taken. A leader that has caught up forgets the limit,
-// because the speed of one batch says little about a later burst.
-func (b *bulk) noteBatch(batch []*proposal, took time.Duration, isQueueEmpty bool) {
-	wasDropped := func(p *proposal) bool { return p.refused == errOverloaded }
-	switch {
-	case slices.ContainsFunc(batch, wasDropped): // The time says nothing about the dropped bytes.
-	case isQueueEmpty:
-		b.limit.Store(0)
-	case b.taken > bulkyBatch:
-		b.limit.Store(max(b.taken*int64(bulkWait)/int64(max(took, 1)), bulkyBatch))
-	}
-	b.taken = 0
-}
+func (b *bulk) isBatchFull() bool { return b.taken.Load() >= max(b.limit.Load(), minBatchLimit) }
 
 // dropOverdue refuses the large commands whose clients have already been told that the outcome is unknown.
-func dropOverdue(t *lease.Table, batch []*proposal) {
+func (b *bulk) dropOverdue(t *lease.Table, batch []*proposal) {
 	for _, p := range batch {
 		isOverdue := p.size > largeCommand && time.Since(p.queued) >= responseTimeout
 		if isOverdue && priorityOf(t, p.command) != essential {
-			p.refused = errOverloaded
+			p.refused = b.refuse()
+			b.taken.Add(-p.size)
 		}
+	}
+}
+
+// noteBatch learns from the time that the current batch has taken. When an overload has ended, it
+// forgets the limit, because the speed of one batch says little about a later burst.
+func (b *bulk) noteBatch(took time.Duration, isQueueEmpty bool) {
+	refusedAt := b.refusedAt.Load()
+	isCalm := refusedAt == nil || time.Since(*refusedAt) > responseTimeout
+	switch size := b.taken.Swap(0); {
+	case isQueueEmpty && isCalm:
+		b.limit.Store(0)
+	case size > bulkyBatch:
+		b.limit.Store(max(size*int64(bulkWait)/int64(max(took, 1)), bulkyBatch))
 	}
 }

@@ -111,9 +111,9 @@ type load struct {
 
 func newLoad() load { return load{gate: overload.Gate{BurstWait: burstWait}} }
 
-func (pr *proposer) noteBatch(batch []*proposal, took time.Duration) {
+func (pr *proposer) noteBatch(took time.Duration) {
 	isQueueEmpty := len(pr.queue) == 0
-	pr.load.bulk.noteBatch(batch, took, isQueueEmpty)
+	pr.load.bulk.noteBatch(took, isQueueEmpty)
 	if isQueueEmpty {
 		took = 0
 	}
@@ -125,7 +125,7 @@ func (pr *proposer) noteBatch(batch []*proposal, took time.Duration) {
 // condition that fails (conditions.go), a limit (limits.go) or overload (bulk.go).
 func (pr *proposer) markRefused(batch []*proposal) {
 	pr.node.machine.View(func(t *lease.Table) {
-		dropOverdue(t, batch)
+		pr.load.bulk.dropOverdue(t, batch)
 		checks := newBatchChecks(&pr.node.cfg, t, batch)
 		for _, p := range batch {
 			if p.command != nil && p.refused == nil && pr.checkTerm(p.term) == nil { // Other proposals are not appended anyway.

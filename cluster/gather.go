@@ -20,22 +20,22 @@ const commitDelay = 2 * time.Millisecond
 func (pr *proposer) batches(ctx context.Context) iter.Seq[[]*proposal] {
 	return func(yield func([]*proposal) bool) {
 		for {
-			var taken []*proposal
+			var rest []*proposal
 			select {
 			case first := <-pr.queue:
-				taken = pr.takeBatch(first)
+				rest = pr.takeBatch(first)
 			case <-ctx.Done():
 				return
 			}
 			dequeuedAt := time.Now()
-			for rest := taken; len(rest) > 0; {
+			for len(rest) > 0 {
 				var batch []*proposal
 				batch, rest = pr.splitAtReclaim(rest, dequeuedAt) // Usually, rest is now empty; see conditions.go.
 				if !yield(batch) {
 					return
 				}
 			}
-			pr.noteBatch(taken, time.Since(dequeuedAt))
+			pr.noteBatch(time.Since(dequeuedAt))
 		}
 	}
 }

@@ -136,6 +136,25 @@ func TestOverlap_LaterTermWaitsForTheFlush(t *testing.T) {
 	})
 }
 
+// Only the old leader has the entry, so the next leader replaces it.
+func TestOverlap_UnflushedEntry_IsReplaced(t *testing.T) {
+	withBothLogs(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		old := c.Leader()
+		c.Isolate(old.ID())
+		f := holdFlush(c, old)
+		defer f.end(nil)
+		next := c.Leader(others(c, old.ID())...)
+		g := mustAcquire(t, next, acquire("job", "bob", "2", time.Hour))
+		c.Heal()
+		time.Sleep(2 * time.Second)
+		f.end(nil)
+		mustCatchUp(t, old, next, 5*time.Second)
+		if err := <-f.result; err == nil || token(old, "job") != g.Token {
+			t.Errorf("the old leader returned %v and shows the token %d, want an error and %d", err, token(old, "job"), g.Token)
+		}
+	})
+}
+
 // Without its follower, the leader would be a majority by itself.
 func TestOverlap_ChangeOfMembersWaitsForTheFlush(t *testing.T) {
 	withBothLogs(t, 2, func(t *testing.T, c *clustertest.Cluster) {

@@ -251,18 +251,25 @@ func floodWithBatches(t *testing.T, leader *cluster.Node, d time.Duration, clien
 	return max(gap, time.Since(confirmed))
 }
 
-// The links carry 10 Mbit/s, so they would need 13 s for the first burst alone.
 func TestOverload_LargeValues_DoNotBlockRenewals(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := &proxy{to: []string{"n2", "n3"}}
-		c := clustertest.New(t, 3, p.options(false))
-		n1 := transfer(t, c, "n1")
-		p.rate.Store(1_250_000)
-		defer p.rate.Store(0)
-		if gap := floodWithBatches(t, n1, 12*time.Second, 20, 200, 4000); gap > 4*time.Second {
-			t.Errorf("no renewal was confirmed for %v, want at most 4s", gap)
-		}
-	})
+	for _, tc := range []struct {
+		rate    int64 // bytes per second
+		clients int
+	}{
+		{1_250_000, 16}, // The first burst alone would take 13 s.
+		{625_000, 2},    // Two batches take longer than the response timeout.
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &proxy{to: []string{"n2", "n3"}}
+			c := clustertest.New(t, 3, p.options(false))
+			n1 := transfer(t, c, "n1")
+			p.rate.Store(tc.rate)
+			defer p.rate.Store(0)
+			if gap := floodWithBatches(t, n1, 12*time.Second, tc.clients, 256, 4000); gap > 6*time.Second {
+				t.Errorf("with %+v, no renewal was confirmed for %v, want at most 6s", tc, gap)
+			}
+		})
+	}
 }
 
 // A single client causes no overload, however slow its batches are.

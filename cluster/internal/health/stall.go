@@ -148,6 +148,7 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 		return nil
 	}
 	// A voter reports the time of one flush, but the leader may have needed several flushes for the batch.
+	// A voter is slow from half of the leader's flush time, or from two thirds if there were two flushes.
 	slowFrom := min(batch.work/time.Duration(1+max(batch.flushes, 1)), replica.SlowCommit)
 	var slow []string
 	for _, s := range members {

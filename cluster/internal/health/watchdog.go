@@ -24,7 +24,7 @@ import (
 // replaced: enough of the other voters to form a quorum must all be able to connect to each other.
 // For a stalled leader, it is also enough that a voter with the leader's whole log reaches a quorum.
 // For a slow leader, a voter does not count if it reports that it needs replica.SlowCommit to store
-// and apply entries, or not clearly less than the leader.
+// and apply entries, or about half as long as the leader.
 //
 // A withdrawal always lasts until Raft has stepped down. The watchdog measures time by counting its
 // own ticks, so a pause of the process counts as a single tick.

@@ -65,7 +65,8 @@ func (s *Shim) follower(id raft.ServerID) follower {
 // Confirmed returns the highest index up to which a follower has confirmed this leader's log in the
 // current term, and a time no later than when the latest confirmed request was sent. Both are zero
 // if the follower has confirmed nothing, or if this node does not lead. An idle leader still sends
-// every follower a request, at intervals of one to two CommitTimeouts.
+// every follower a request, at intervals of one to two CommitTimeouts. During a slow flush, a
+// heartbeat takes the place of that request (repeatWithheld).
 func (s *Shim) Confirmed(id raft.ServerID) (index uint64, sentAt time.Time) {
 	f := s.follower(id)
 	return f.confirmed, f.sentAt
