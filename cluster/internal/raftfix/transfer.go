@@ -16,7 +16,10 @@ const confirmationPoll = 2 * time.Millisecond
 // confirm the leader's last entry.
 var ErrNotCaughtUp = errors.New("the successor has not confirmed the last entry")
 
-var errTimeoutNowLate = errors.New("no response to TimeoutNow within an election timeout")
+var (
+	errTimeoutNowLate = errors.New("no response to TimeoutNow within an election timeout")
+	errOtherLeader    = errors.New("the sender is no longer the leader")
+)
 
 // AwaitConfirmation chooses the successor for a leadership transfer. It returns the first of the
 // given servers that is eligible and sends a new confirmation (see [Shim.Confirmed]) of all entries
@@ -100,6 +103,17 @@ func (s *Shim) TimeoutNow(id raft.ServerID, address raft.ServerAddress, request 
 	case <-timer.C:
 		return errTimeoutNowLate
 	}
+}
+
+// checkTimeoutNow returns an error if this node must refuse a TimeoutNow, which is always safe.
+//
+// The library obeys every TimeoutNow, so a request that a partition has delayed would depose the next
+// leader. A withdrawn node requests no votes, so it would depose its leader without replacing it.
+func (s *Shim) checkTimeoutNow(request *raft.TimeoutNowRequest) error {
+	if _, leader := s.raft.Load().LeaderWithID(); leader != "" && leader != raft.ServerID(request.ID) {
+		return errOtherLeader
+	}
+	return s.cfg.Withdrawn()
 }
 
 // poll reports whether done became true before ctx ended.
