@@ -32,7 +32,8 @@ const (
 // bulk is what the proposer knows about the bytes in its queue. Any goroutine may use its fields.
 type bulk struct {
 	queued    atomic.Int64 // size of the proposals that are in the queue, or wait for room in it
-	taken     atomic.Int64 // size of the current batch
+	taken     atomic.Int64 // size of the proposals of the current batch that have not ended
+	appended  atomic.Int64 // size of the proposals of the current batch that have ended after going to Raft
 	limit     atomic.Int64 // number of bytes that can be committed within bulkWait; 0 if that is unknown
 	refusedAt atomic.Pointer[time.Time]
 }
@@ -82,6 +83,14 @@ func (b *bulk) take(p *proposal) {
 	b.queued.Add(-p.size)
 }
 
+// end is called just before a proposal of the current batch ends, and its client can send the next one.
+func (b *bulk) end(p *proposal) {
+	b.taken.Add(-p.size)
+	if p.future != nil {
+		b.appended.Add(p.size)
+	}
+}
+
 func (b *bulk) isBatchFull() bool { return b.taken.Load() >= max(b.limit.Load(), minBatchLimit) }
 
 // dropOverdue refuses the large commands whose clients have already been told that the outcome is unknown.
@@ -90,7 +99,6 @@ func (b *bulk) dropOverdue(t *lease.Table, batch []*proposal) {
 		isOverdue := p.size > largeCommand && time.Since(p.queued) >= responseTimeout
 		if isOverdue && priorityOf(t, p.command) != essential {
 			p.refused = b.refuse()
-			b.taken.Add(-p.size)
 		}
 	}
 }
@@ -100,7 +108,8 @@ func (b *bulk) dropOverdue(t *lease.Table, batch []*proposal) {
 func (b *bulk) noteBatch(took time.Duration, isQueueEmpty bool) {
 	refusedAt := b.refusedAt.Load()
 	isCalm := refusedAt == nil || time.Since(*refusedAt) > responseTimeout
-	switch size := b.taken.Swap(0); {
+	b.taken.Store(0) // A refused reclaim ends without a call of end.
+	switch size := b.appended.Swap(0); {
 	case isQueueEmpty && isCalm:
 		b.limit.Store(0)
 	case size > bulkyBatch:
