@@ -1,9 +1,10 @@
-# Runs the quick checks, and follows the manual on the systems that .ci/run does not cover.
+# Runs the quick checks, follows the manual on the systems that .ci/run does not cover, and publishes releases.
 name: CI
 
 on:
   push:
     branches: [main]
+    tags: ['v*']
   pull_request:
 
 permissions:
@@ -104,7 +105,7 @@ jobs:
 
   # This job runs only if the repository has the variable PUBLISH_PLAYGROUND; see docs/labs/instructors.md.
   playground:
-    if: github.event_name == 'push' && vars.PUBLISH_PLAYGROUND == 'true'
+    if: github.ref == 'refs/heads/main' && vars.PUBLISH_PLAYGROUND == 'true'
     needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 15
@@ -125,3 +126,30 @@ jobs:
         with: {path: dist/playground}
       - id: publish
         uses: actions/deploy-pages@v4
+
+  release:
+    if: github.ref_type == 'tag'
+    needs: test
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+    steps:
+      # Only the last step gets the token, so that the build cannot write to the repository.
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      # A release is built from the sources, and not from the cache of an earlier run.
+      - uses: actions/setup-go@v6
+        with: {go-version: '1.26', check-latest: true, cache: false}
+      - run: make dist VERSION="$GITHUB_REF_NAME"
+      # A release that was created on the website already exists when its tag is pushed.
+      - name: Attach the packages to the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          if gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1; then
+            gh release upload "$GITHUB_REF_NAME" dist/* --clobber
+          else
+            gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --title "leasehold $GITHUB_REF_NAME" \
+              --notes "See the [changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)."
+          fi
