@@ -27,8 +27,9 @@ import (
 // With Reclaim and no ReclaimToken, the call first learns the token of the holder's older grant and
 // then sends it as ReclaimToken, so that a delayed copy of the request cannot end a newer grant.
 //
-// A call that is cancelled or ends with [ErrUnknown] may have been granted. Repeat it with the same
-// request ID to get that grant, or release the grant with [API.Withdraw].
+// A call that is cancelled or ends with [ErrUnknown] may have been granted, and so may a wait that ends
+// with [ErrUnavailable]. Repeat it with the same request ID to get that grant, or release the grant with
+// [API.Withdraw].
 func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant, error) {
 	until := time.Now().Add(time.Duration(min(a.WaitMillis, lease.MaxWait.Milliseconds())) * time.Millisecond)
 	callerChoseID := a.RequestID != ""

@@ -19,6 +19,10 @@ import (
 // Thousands of clients may be late at the same moment. A leader that is merely slow therefore gets
 // no further request, and all late calls of a client share their probes.
 //
+// A request is late after hedgeAfter, or after a quarter of its remaining time if that is shorter. This
+// client waits longer if the leader has just been slow. A probe goes to a server at which the request is not
+// waiting.
+//
 // All clients follow this design; see "Find the leader" in docs/use/write-a-client.md.
 //
 // These races are possible:

@@ -16,7 +16,9 @@ const (
 	// Uncertain gives the same guarantee as Held, but a renewal is overdue. The lease will be lost
 	// soon unless a renewal is confirmed, so do not start new work.
 	Uncertain
-	// Lost means that the lease is permanently lost. Stop the work that it protects.
+	// Lost means that the lease is permanently lost. Stop the work that it protects. Either the deadline
+	// has passed, or a renewal, a read, a list, an event or another acquire has shown that the grant has
+	// ended. If the client itself reclaims or revokes the grant, it is lost before that request is sent.
 	Lost
 	// Released means that this process has ended the lease with [Lease.Release] or [Lease.Drop].
 	Released

@@ -46,6 +46,25 @@
 // The workarounds for the Raft library are in internal/raftfix, with a few exceptions.
 // Its package comment lists the exceptions. docs/guide/raft.md relates this package to the Raft paper.
 //
+// # Goroutines
+//
+// open.go starts these long-running goroutines on every node:
+//
+//	proposer.run            passes queued commands to Raft in batches
+//	Node.followLeadership   starts and ends a leadership when Raft reports a change of role
+//	peers.run               probes the other nodes, with one more goroutine for each of them
+//	fastFailover.run        starts an election early when the leader has crashed or is silent
+//	watchdog.run            keeps the node from leading if it has diverged, is unreachable or cannot commit
+//	Manager.Run             updates the stored identity, and stops a node that was removed
+//	Manager.Watch           probes the addresses at which another life of a restored cluster may run
+//	Machine.AnnounceEvents  wakes the clients that wait for events
+//
+// leadership.go starts these for each term in which the node leads:
+//
+//	Keeper.Run              proposes a command when a deadline has passed
+//	Keeper.RunClock         keeps the lease clock running, and detects pauses of the process
+//	changer.lead            promotes non-voters to voters
+//
 // # Time
 //
 // Only the leader measures the time of leases. It uses the lease clock (expiry/clock.go), a

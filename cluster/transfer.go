@@ -26,6 +26,7 @@ import (
 //	3  Raft tells that voter to start an election          refused    the voter may still win
 //
 // No grant expires from step 2 until shortly after the transfer ends (expiry.Keeper.HoldExpiries).
+// The leader prefers a successor that reaches a majority without it.
 // If step 3 fails, it is not retried with another voter: the first voter may be a candidate with a
 // slow disk, and a second candidate would depose it. Only one transfer runs at a time.
 

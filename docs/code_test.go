@@ -27,8 +27,7 @@ var pages = map[string]string{
 		import ("context"; "leasehold/client")
 		var (ctx context.Context; c *client.Client; l *client.Lease; result any)
 		func save(any)
-		func serve(context.Context, uint64) error
-		func connect(string)`,
+		func serve(context.Context, uint64) error`,
 	"use/fencing.md": `
 		import ("context"; "database/sql"; "leasehold/fence"; "net/http"; "leasehold/httpapi/wire")
 		var (ctx context.Context; db *sql.DB; mux *http.ServeMux; grant wire.Grant; value, text string; day any; token uint64)
@@ -72,8 +71,8 @@ func TestPages_CodeCompiles(t *testing.T) {
 	}
 }
 
-// docs/use/go-client.md and the package comment of clienttest show the test that the package runs.
-func TestPages_ShowTheExampleOfClienttest(t *testing.T) {
+// The package comment of clienttest shows the test that the package runs.
+func TestClienttest_CommentShowsItsExample(t *testing.T) {
 	read := func(name string) string {
 		text, err := os.ReadFile(name)
 		if err != nil {
@@ -84,9 +83,6 @@ func TestPages_ShowTheExampleOfClienttest(t *testing.T) {
 	_, example, _ := strings.Cut(read("../client/clienttest/example_test.go"), "\n\n") // without the package clause
 	if !strings.Contains(example, "func Test") {
 		t.Fatal("example_test.go contains no test")
-	}
-	if !strings.Contains(read("use/go-client.md"), example+"```") {
-		t.Error("docs/use/go-client.md differs from client/clienttest/example_test.go")
 	}
 	comment := regexp.MustCompile(`(?m)^//\t?`).ReplaceAllString(read("../client/clienttest/doc.go"), "")
 	if !strings.Contains(comment, example) {

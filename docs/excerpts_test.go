@@ -21,6 +21,9 @@ func quotesCode(page string) bool {
 	return filepath.Dir(page) == filepath.Join("..", "docs", "guide")
 }
 
+// An excerpt is a block that is followed by an empty line and a caption, which starts with "From" and links to
+// a file of any kind. Its lines must be consecutive lines of that file, apart from their indentation. A line
+// that contains only "// …" or "# …" stands for omitted lines. Mark pseudocode as text, not as go.
 func TestExcerpts_MatchTheirFiles(t *testing.T) {
 	for page, text := range texts(t, ".md") {
 		for _, block := range fencedBlock.FindAllStringSubmatch(text, -1) {

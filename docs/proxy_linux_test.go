@@ -18,7 +18,7 @@ import (
 	"leasehold/lease"
 )
 
-// TestOperationsPage_ReverseProxy runs the HAProxy configuration of docs/operate/security.md in front of real
+// TestOperationsPage_ReverseProxy runs deploy/haproxy.cfg as docs/operate/security.md describes, in front of real
 // nodes. Each case has a cluster of its own.
 func TestOperationsPage_ReverseProxy(t *testing.T) {
 	if testing.Short() {
@@ -50,13 +50,12 @@ func TestOperationsPage_ReverseProxy(t *testing.T) {
 	}
 	t.Run("the nodes use TLS", func(t *testing.T) {
 		t.Parallel()
-		_, section := proxyConfig(t)
-		options := regexp.MustCompile("add `(.*)` to the `default-server` line").FindStringSubmatch(section)
+		options := regexp.MustCompile("add `(.*)` to the `default-server` line").FindStringSubmatch(proxyConfig(t))
 		if options == nil {
-			t.Fatal("docs/operate/security.md does not say what nodes with TLS need")
+			t.Fatal("deploy/haproxy.cfg does not say what nodes with TLS need")
 		}
 		d := deploy(t, haproxy, program, true)
-		d.awaitRouting(t, d.startProxy(t, "default-server", "default-server "+options[1]))
+		d.awaitRouting(t, d.startProxy(t, "  default-server", "  default-server "+options[1]))
 	})
 }
 
@@ -92,7 +91,7 @@ func openEvents(t *testing.T, d *deployment, proxy string) io.Reader {
 
 func timeoutOf(t *testing.T, name string) time.Duration {
 	t.Helper()
-	config, _ := proxyConfig(t)
+	config := proxyConfig(t)
 	_, rest, _ := strings.Cut(config, "timeout "+name+" ")
 	text, _, _ := strings.Cut(rest, "\n")
 	timeout, err := time.ParseDuration(text)

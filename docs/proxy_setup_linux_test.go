@@ -107,27 +107,21 @@ func logOnFailure(t *testing.T, name string, p *process.Process) {
 	})
 }
 
-// proxyConfig returns the configuration as docs/operate/security.md prints it, and the whole section.
-func proxyConfig(t *testing.T) (config, section string) {
+// proxyConfig returns the contents of deploy/haproxy.cfg.
+func proxyConfig(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("operate/security.md")
+	config, err := os.ReadFile("../deploy/haproxy.cfg")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ = strings.Cut(string(page), "## Behind a reverse proxy\n")
-	_, config, _ = strings.Cut(section, "```haproxy\n")
-	config, _, found := strings.Cut(config, "```")
-	if !found {
-		t.Fatal("docs/operate/security.md has no HAProxy configuration")
-	}
-	return config, section
+	return string(config)
 }
 
 // startProxy runs the configuration with this deployment's addresses and directory, and returns
 // the proxy's URL. Edits are pairs of old and new text.
 func (d *deployment) startProxy(t *testing.T, edits ...string) string {
 	t.Helper()
-	config, _ := proxyConfig(t)
+	config := proxyConfig(t)
 	address, err := process.FreeAddress()
 	must(t, err)
 	edits = append(edits, "bind :443", "bind "+address, "/etc/haproxy", d.dir)

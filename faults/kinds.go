@@ -6,18 +6,27 @@ import (
 )
 
 // Kind identifies the type of a fault.
+//
+// A node can have up to 64 faults at the same time. Network delays, disk delays and clock shifts add up. A link
+// is blocked until all its cuts have ended. Of several clock rates, or entry limits for one peer, the newest
+// applies. The flag --lab-seed seeds jitter and packet loss, which makes two runs similar but not identical.
 type Kind string
 
 // These faults affect a link, which is one direction between this node and a peer.
+//
+// A connection holds back at most 256 KiB in each direction, and then blocks its sender as TCP would. That data
+// is delivered when no fault holds it back any longer. A node that shuts down gracefully heals its faults first,
+// but a node that is killed loses the data.
 const (
 	// Cut holds back all bytes, disconnects and new connections until the fault ends.
 	Cut Kind = "cut"
-	// Jam holds back the bytes of existing connections, and delivers them all when the fault ends.
-	// New connections are not affected, so their bytes overtake the older bytes.
+	// Jam holds back the bytes of existing connections, and delivers them all when the fault ends,
+	// even if a connection was closed. New connections are not affected, so their bytes overtake the older bytes.
 	Jam Kind = "jam"
 	// Delay adds latency to all traffic, without reordering it.
 	Delay Kind = "delay"
-	// Loss simulates packet loss. As in TCP, the lost bytes are retransmitted after a timeout.
+	// Loss simulates packet loss. A packet is one write of the sender. As in TCP, it is retransmitted after
+	// 200 ms, and that delay doubles with each further loss, up to 6.4 s.
 	Loss Kind = "loss"
 	// EntryLimit keeps a node in manual mode from sending log entries above an index.
 	EntryLimit Kind = "entry_limit"
@@ -25,34 +34,39 @@ const (
 
 // This fault affects clients. So does a link fault whose peers include [Clients].
 const (
-	// DropReply executes a request and then closes its connection without a response.
+	// DropReply executes a request and then closes its connection without a response. It never drops, and
+	// does not count, a redirect, the response to an invalid request, or a response of /v1/faults or /v1/control.
 	DropReply Kind = "drop_reply"
 )
 
 // These faults affect the disk.
 const (
-	// SlowFsync delays every write of the log, the term and the vote.
+	// SlowFsync delays every write of the log, the term and the vote. A write continues when the fault ends.
 	SlowFsync Kind = "slow_fsync"
-	// DiskFull makes writes of the log, the term and the vote fail as if the disk were full.
+	// DiskFull makes writes of the log, the term and the vote fail as if the disk were full. A snapshot
+	// fails too, but that does not stop the node, which retries the snapshot later.
 	DiskFull Kind = "disk_full"
 )
 
 // These faults affect clocks and timers.
 const (
-	// ClockRate makes the lease clock, which measures TTLs, run too fast or too slowly.
+	// ClockRate makes the lease clock, which measures TTLs, run too fast or too slowly. It takes effect
+	// within 25 ms.
 	ClockRate Kind = "clock_rate"
 	// ClockStall stops the lease clock.
 	ClockStall Kind = "clock_stall"
-	// WallShift sets the wall clock forward or back.
+	// WallShift sets the wall clock forward or back. That changes the node's log messages, its Date header
+	// and, on the leader, the fields at, granted_at and renewed_at.
 	WallShift Kind = "wall_shift"
 	// LateExpiry keeps a leader's expiry timers running after it has lost leadership.
 	LateExpiry Kind = "late_expiry"
 	// LateProposal repeatedly stalls the goroutine that proposes expiries and other timed commands.
+	// An acquire that finds a grant whose TTL has passed waits until the expiry has been proposed.
 	LateProposal Kind = "late_proposal"
 )
 
 // These faults affect a whole process. They can appear only in schedules, because a node cannot
-// inject them into itself.
+// inject them into itself. Without a duration, Kill and Stop restart the node immediately.
 const (
 	// Kill sends SIGKILL, and restarts the node when the fault ends.
 	Kill Kind = "kill"

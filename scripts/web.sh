@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Checks the web UI with Node.js. If npm is missing, the check is skipped, except in CI.
+# Checks the web UI with Node.js. If npm is missing, the check is skipped, except in CI. Building the UI
+# needs no Node.js, because it consists of plain ES modules that `go build` embeds.
 #
 #   scripts/web.sh install    install the tools of web/package.json, unless they are up to date
-#   scripts/web.sh lint       run tsc and eslint
+#   scripts/web.sh lint       check the JSDoc types with tsc, and run eslint, which forbids innerHTML
 #   scripts/web.sh test       run the unit tests in web/test
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../web"

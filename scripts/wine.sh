@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Tests the Windows build under Wine: first the code that differs on Windows, and then the steps of
 # "On Windows" in docs/use/commands.md. It needs Debian's packages wine and gcc-mingw-w64, and works in a
-# temporary directory.
+# temporary directory. CI does not run it, because it takes about two minutes. Wine cannot show what survives
+# a power cut, or how consoles and virus scanners behave.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 

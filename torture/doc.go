@@ -22,4 +22,13 @@
 //
 // A run cannot observe Raft's messages, so it relies on each node's own report of who leads. It
 // also cannot see when a renewal reached the leader. Package sim observes both.
+//
+// # The files of a run
+//
+//	report.html         the report for people, with the few requests that prove each violation
+//	verdict.json        the report for programs
+//	history.jsonl       the complete history, with one JSON object per line
+//	schedule.jsonl      the faults as they were injected
+//	n1.log, …           the output of each node
+//	porcupine-1.html, … the calls on a lease for which the checker found no linearizable order (P5)
 package torture

@@ -31,7 +31,7 @@ var releases = []struct {
 	{commit: "e4756f96", hasSlots: true},
 }
 
-// releasesVariable names a directory with prebuilt binaries, called leasehold-COMMIT.
+// releasesVariable has the absolute path of a directory with prebuilt binaries, called leasehold-COMMIT.
 const releasesVariable = "LEASEHOLD_RELEASES"
 
 const (
@@ -44,7 +44,13 @@ const (
 
 // TestUpgrade_NodeByNode_LosesNothing replaces the nodes of a released version under load. Each
 // version leads the mixed cluster for a while, both under load and while idle, and each installs a
-// snapshot of the other.
+// snapshot of the other. If the release has slots, the clients hold slots too.
+//
+// The test fails if an acknowledged grant or write is lost, if a token does not increase, if a node exits by
+// itself, or if state hashes differ. The flag -artifacts keeps the logs of the nodes.
+//
+// The releases are built from the git history, unless releasesVariable is set. Without that history, the
+// test is skipped, or fails if the variable CI is set.
 func TestUpgrade_NodeByNode_LosesNothing(t *testing.T) {
 	if !*upgrade {
 		t.Skip("needs -upgrade, because it builds the released commits and takes most of a minute")

@@ -18,6 +18,16 @@
 // cache. It must not iterate over a map whose keys are structs that contain pointers, or put more than
 // 7,000 pointer keys into one map. Nothing inside the process can interrupt an endless loop in a seeded
 // run, so the parent process must enforce the time limit.
+//
+// If the installed Go does not fit the edits, the commands say so and run unseeded. That happens on a
+// 32-bit platform, with a toolchain in the module cache, and possibly with versions other than 1.26.
+//
+// "make check" compares a few runs between processes, so that new nondeterminism is noticed. To compare more,
+// run these commands again with "-digests descending", and compare the sorted outputs. For the simulation,
+// "-out DIRECTORY" also saves the histories.
+//
+//	go run ./internal/replay/gotest ./torture/internal/swarm -v -timeout 0 -run TestDigests -digests ascending -seeds 1000
+//	go run ./internal/replay/gotest ./torture/sim -v -timeout 0 -run TestDigests -digests ascending -seeds 20 -minutes 1
 package replay
 
 import (

@@ -55,6 +55,9 @@
 // map iteration order and all other random delays, so the whole run repeats exactly. A plain "go test"
 // repeats only the faults and the requests.
 //
+// The seed also selects the nodes that use fast failover. The cluster has three nodes if the seed is odd,
+// and five if it is even. A seed that fails saves its history and its schedule.
+//
 // # Limits of the simulation
 //
 // A simulated pause stops a node's links and its lease clock, but not its other timers. Computation

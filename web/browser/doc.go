@@ -2,6 +2,11 @@
 // real nodes, open the UI in headless Chromium, and act as a user would. The package is a separate
 // module, so that leasehold itself does not depend on a browser automation library.
 //
+//	go -C web/browser test -count=1 -timeout 30m .
+//
+// Any message on the browser's console fails a test. Add "-screenshots DIRECTORY" to save each step of the
+// scenarios in manual mode, in both themes.
+//
 // The harness is in cluster_test.go (nodes), page_test.go (the browser and what the user does) and
 // checks_test.go (the console, accessibility and width). A typical test looks like this:
 //

@@ -17,7 +17,8 @@ var contentionTime = flag.Duration("contend", 30*time.Second, "how long the clie
 //
 // A critical section begins when a driver reports a grant. It ends when the test sends the release,
 // or when the driver says that the lease is lost. Some holders are cut off and never release, so
-// that their grants expire while other clients wait.
+// that their grants expire while other clients wait. Each grant must have a higher token than all
+// earlier grants, and must begin after every other critical section has ended.
 func TestClients_NeverHoldALeaseTogether(t *testing.T) {
 	if !*full {
 		t.Skip("needs the flag -full")

@@ -29,7 +29,20 @@ function splitOptions<F>(args: WithOptions<F>): [types.AcquireOptions, F] {
   return [options, last];
 }
 
-/** A Client acquires and renews any number of leases in the name of one holder. */
+/**
+ * A Client acquires and renews any number of leases in the name of one holder. It has these limits:
+ *
+ * - Pending calls, `withLease`, `elect` and `await using` blocks keep the process from exiting, but
+ *   a held lease does not. An unfinished attempt to connect can also delay the exit, if the host of
+ *   that node drops packets.
+ * - At most 64 releases and 64 other calls run concurrently. Further calls wait for their turn, and
+ *   that time counts toward `timeoutMs`, so raise it if you acquire or release thousands of leases
+ *   together. Renewals, waits and watches do not count. Each wait or watch has its own connection.
+ * - It stays with the cluster to which most of its servers belong, and calls fail during a tie.
+ * - After a restore from a backup, it continues once most of the responding nodes belong to the
+ *   restored cluster. Its leases are then lost, `watch` throws `Compacted`, and `observe` reads the
+ *   lease again.
+ */
 export class Client implements AsyncDisposable {
   readonly holder: string;
   readonly #session: Session;

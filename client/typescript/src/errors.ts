@@ -49,6 +49,10 @@ export class Unavailable extends LeaseholdError {
 /**
  * A request was sent, and may or may not have taken effect. If the client had not found its cluster
  * by then, the error is an instance of `Unavailable` too, so test for this class first.
+ *
+ * If an acquire has made a grant, the client releases that grant in the background or, if the outage
+ * lasts, in its next acquire of that name. If the client has not found its cluster, `close` waits only
+ * briefly, so the grant may stay until its TTL has passed.
  */
 export class OutcomeUnknown extends LeaseholdError {
   override name = "OutcomeUnknown";

@@ -5,7 +5,8 @@ import type { LeaseholdError } from "./errors.js";
 export interface ClientOptions {
   /**
    * The nodes of one cluster, each as `host:port` or as a URL. A string may list several, separated
-   * by commas. The default is `LEASEHOLD_SERVER`, or else ports 8001 to 8003 of 127.0.0.1.
+   * by commas. The default is `LEASEHOLD_SERVER`, or else ports 8001 to 8003 of 127.0.0.1. List all
+   * nodes, or a name with all their addresses, so that the client can find the next leader.
    */
   servers?: string | readonly string[] | undefined;
   /** The name under which the client holds leases. The default is unique to this client. */
@@ -26,7 +27,8 @@ export interface ClientOptions {
   maxRequestWaitMs?: number | undefined;
   /**
    * Receives failures that no call can throw, such as a failed renewal, a loss, an outage during a
-   * wait or a release that reached no server. The default emits a process warning.
+   * wait or a release that reached no server. Failed renewals and outages are reported at most every
+   * 5 s, and losses that `close` has caused are not reported. The default emits a process warning.
    */
   onError?: ((error: LeaseholdError) => void) | undefined;
 }
@@ -78,7 +80,10 @@ export interface WatchOptions extends ListOptions {
  */
 export type LeaseState = "held" | "uncertain" | "lost" | "released";
 
-/** A grant that the client renews until it is released or lost. */
+/**
+ * A grant that the client renews until it is released or lost. After a loss, the end of an
+ * `await using` block throws `LeaseLost`, unless a method of the lease has already thrown it.
+ */
 export interface Lease extends AsyncDisposable {
   readonly name: string;
   readonly holder: string;

@@ -3,6 +3,10 @@
 // the same code decides for both when a fault starts, which nodes it affects and what the history
 // records. Start reading at [Nemesis.Play].
 //
+// A fault's peers leave out the node that has the fault, and nodes that the cluster does not have. A node
+// that is left without peers gets no fault. If no node remains, the step is skipped here, whereas
+// "leasehold fault" reports it as failed.
+//
 // # Concurrency
 //
 // Each fault runs in its own goroutine, so faults overlap. In addition, each running process has a

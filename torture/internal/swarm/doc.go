@@ -40,7 +40,20 @@
 // By default, every eighth seed runs in manual mode (manual.go), and in every fifth seed the clients
 // also compete for three slots of their lease.
 //
-// # Where to start
+// # Running it
 //
-// Start reading at plan.go. docs/develop/testing.md describes how to run the search.
+//	make swarm SEEDS=10000                  search in two processes, and print a summary for each oracle
+//	make swarm ARGS=-crashes                add many more crashes of the leader
+//	make swarm ARGS='-manual 1'             run every seed in manual mode
+//	make swarm ARGS='-slots 1'              request slots in every seed
+//	make swarm ARGS='-seed 5001 -for 2m'    start at another seed, and stop after two minutes
+//
+// "make check" searches 100 seeds. A search of 1,000 seeds or more also tests its own coverage. For example,
+// it fails if some kind of fault never took effect.
+//
+// After a violation, the search prints the steps, the state of each node, and two commands. TestReplay
+// repeats the run exactly; add -trace to see the logs of the nodes and their requests. TestShrink finds
+// and saves a plan with fewer steps that violates the same oracle.
+//
+// Start reading at plan.go.
 package swarm

@@ -4,6 +4,29 @@
         lease.check()
         write(row, token=lease.token)
 
+The client has these limits:
+
+* Renewals run on a background thread. If that thread is blocked, leases are still lost on time, and calls
+  fail after about `timeout` plus their `wait`. If it dies, all leases are lost and all calls raise Closed.
+* No lease is released at exit, because daemon threads may still be working under it. A client that the
+  program has dropped stops once it holds no lease.
+* At most 32 releases and 32 other calls are sent at a time. In addition, each call with a `wait`, and each
+  `watch` or `observe`, has its own connection. Thousands of such calls can exhaust the file descriptors and
+  delay renewals.
+* A forked child never renews or releases the leases of its parent. It acquires its own leases under a new
+  holder name, unless `holder` is set. Python 3.12 and later warn about a fork in a process with threads, so
+  fork before the client's first call if you can. A client cannot be pickled, so each worker of
+  `multiprocessing` should create its own.
+* If gevent or eventlet has patched `threading`, a second client raises Closed while the first is in use, and
+  asyncio cannot run. Renewals then stop while a greenlet does not yield.
+* The client never moves to another cluster. It uses the cluster to which most of the responding `servers`
+  belong, and calls fail while there is a tie. A proxy must forward all headers that begin with X-Leasehold-.
+* After a restore from a backup, the client continues once most of the responding nodes belong to the
+  restored cluster. Its leases are lost, `watch` raises Compacted, and `observe` reads the lease again.
+
+`observe`, `watch` and a wait of FOREVER continue through outages. The logger named "leasehold" receives
+their errors, and also losses, failed renewals and releases that reach no node.
+
 There is one implementation, in asyncio, which runs on a background thread. To learn how it works,
 read the modules in this order:
 

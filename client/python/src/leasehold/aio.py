@@ -71,6 +71,12 @@ class AsyncBlock(BaseBlock[T]):
     """A context manager that holds leases during its block, and a decorator that holds them during a function.
 
     An ordinary function becomes a coroutine function, so that waiting for the leases never blocks the event loop.
+    Its result is awaited if that is awaitable. In other respects, the decorator works like that of `Block`.
+
+    A loss cancels the block once, and that cancellation becomes LeaseLost. A cancellation from outside passes
+    through unchanged. Before Python 3.13, a TaskGroup whose task fails at that moment swallows the cancellation,
+    so call `check` in a loop that handles such failures. Cancelling `asyncio.to_thread` does not stop its thread,
+    so the lease may be released while that thread still runs.
     """
 
     async def __aenter__(self) -> T:
@@ -218,7 +224,8 @@ class AsyncClient(BaseClient):
     async def close(self) -> None:
         """End all calls, release all leases and stop the threads. Stop the work under leases of `acquire` first.
 
-        A block that is still running loses its lease, and releases it as it ends. This waits up to `timeout` for that.
+        A block that is still running loses its lease, and releases it as it ends. This waits up to `timeout` for that,
+        and then lets the lease expire.
         """
         if threads := self._engine.close():
             await join_async(threads)

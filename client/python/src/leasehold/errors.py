@@ -44,6 +44,10 @@ class OutcomeUnknown(LeaseholdError):
 
     If it was sent before the client had reached its cluster, the error is an Unavailable too. To tell the two
     apart, handle OutcomeUnknown first.
+
+    If an acquire has made a grant, the client releases that grant in the background or, if the outage lasts, in
+    its next acquire of that name. If the client has not reached its cluster, `close` waits only briefly, so the
+    grant may stay until its TTL ends.
     """
 
 

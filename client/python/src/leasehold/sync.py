@@ -71,7 +71,19 @@ class Lease(BaseLease):
 
 
 class Block(BaseBlock[T]):
-    """A context manager that holds leases during its block, and a decorator that holds them during a function."""
+    """A context manager that holds leases during its block, and a decorator that holds them during a function.
+
+    The decorator acquires the leases each time that the body of the function runs:
+
+        function    the leases are held                    after a loss
+        def         during the call                        the call raises LeaseLost after the body has ended
+        async def   while the coroutine runs               the body is cancelled, and the call raises LeaseLost
+        generator   from the first item until it ends      it is closed, and the next item raises LeaseLost
+
+    It raises TypeError if a plain `def` returns an awaitable, or if an `async def` returns the result of calling
+    a coroutine function or a generator function, because that work would run without the leases. An `async def`
+    may return a task or a generator expression, which the leases do not protect.
+    """
 
     def __enter__(self) -> T:
         tenure = self._take_tenure()
@@ -219,7 +231,8 @@ class Client(BaseClient):
     def close(self) -> None:
         """End all calls, release all leases and stop the threads. Stop the work under leases of `acquire` first.
 
-        A block that is still running loses its lease, and releases it as it ends. This waits up to `timeout` for that.
+        A block that is still running loses its lease, and releases it as it ends. This waits up to `timeout` for that,
+        and then lets the lease expire.
         """
         close(self._engine)
 
