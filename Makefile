@@ -19,7 +19,7 @@ export STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 export TYPED_PYTHON := scripts/memory.py
 
 # RACE is the flag for the race detector, which makes the tests several times slower. It is empty for
-# `make test`. `make check` sets it if cgo and a C compiler are available.
+# `make test`. `make check` sets it if cgo and a C compiler are available; `make check RACE=` turns it off.
 check: RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env CC)" >/dev/null && echo -race)
 
 # `make test` leaves out these packages and the examples, because they are slow or test only the

@@ -75,9 +75,9 @@ helper process kills COMMAND's processes. A revoked lease, however, can go to th
 while COMMAND is still running. Use --lock-delay to make the next holder wait.
 
 On Linux, "COMMAND's processes" means COMMAND and all its descendants, including daemons. On
-other systems, it means the process group of COMMAND. leasehold cannot stop work that another
-service starts for COMMAND (systemd-run, at, docker). Only a resource that checks the fencing
-token can reject that work.`
+macOS, it means the process group of COMMAND and most other descendants, and elsewhere only that
+group. leasehold cannot stop work that another service starts for COMMAND (systemd-run, at,
+docker). Only a resource that checks the fencing token can reject that work.`
 
 func (p *program) execCommand() *urfave.Command {
 	f := newRunFlags()

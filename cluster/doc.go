@@ -43,12 +43,15 @@
 //	backup and restore  backup.go, membership/life.go, membership/watch.go, membership/stranger.go
 //	lab mode            lab.go, trace.go
 //
+// In lab mode, a node puts wrappers around some of its parts, to inject faults and to record a trace. A Raft
+// request is recorded after it has passed through the workarounds, so the trace shows it as it is really sent.
+//
 // The workarounds for the Raft library are in internal/raftfix, with a few exceptions.
 // Its package comment lists the exceptions. docs/guide/raft.md relates this package to the Raft paper.
 //
 // # Goroutines
 //
-// open.go starts these long-running goroutines on every node:
+// These are the main goroutines that open.go starts. fastFailover.run needs Config.FastFailover.
 //
 //	proposer.run            passes queued commands to Raft in batches
 //	Node.followLeadership   starts and ends a leadership when Raft reports a change of role

@@ -62,6 +62,7 @@ const (
 	LateExpiry Kind = "late_expiry"
 	// LateProposal repeatedly stalls the goroutine that proposes expiries and other timed commands.
 	// An acquire that finds a grant whose TTL has passed waits until the expiry has been proposed.
+	// A delayed proposal ends no grant that was renewed, or given to a waiter, in the meantime.
 	LateProposal Kind = "late_proposal"
 )
 

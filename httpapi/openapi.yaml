@@ -902,8 +902,8 @@ paths:
       responses:
         '200':
           description: >-
-            This node is the leader, or has caught up with a leader that it can reach. A node that has just moved is not
-            ready while the leader is about to promote it.
+            This node is the leader, or has caught up with a leader that it can reach. A node that has just joined or moved is not
+            ready while the leader is about to promote it, because the cluster needs its vote.
           headers: *commonHeaders
           content:
             application/json:

@@ -135,7 +135,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      # Only the last step gets the token, so that the build cannot write to the repository.
+      # The build gets no token, so that it cannot write to the repository.
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
       # A release is built from the sources, and not from the cache of an earlier run.
@@ -146,10 +146,11 @@ jobs:
       - name: Attach the packages to the release
         env:
           GH_TOKEN: ${{ github.token }}
+          PRERELEASE: ${{ contains(github.ref_name, '-') }} # as in v1.0.0-rc.1
         run: |
           if gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1; then
             gh release upload "$GITHUB_REF_NAME" dist/* --clobber
           else
-            gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --title "leasehold $GITHUB_REF_NAME" \
+            gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --prerelease="$PRERELEASE" --title "leasehold $GITHUB_REF_NAME" \
               --notes "See the [changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)."
           fi

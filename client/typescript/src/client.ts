@@ -30,7 +30,8 @@ function splitOptions<F>(args: WithOptions<F>): [types.AcquireOptions, F] {
 }
 
 /**
- * A Client acquires and renews any number of leases in the name of one holder. It has these limits:
+ * A Client acquires and renews any number of leases in the name of one holder. A program that
+ * uses both `import` and `require` gets the same classes. The client has these limits:
  *
  * - Pending calls, `withLease`, `elect` and `await using` blocks keep the process from exiting, but
  *   a held lease does not. An unfinished attempt to connect can also delay the exit, if the host of

@@ -135,7 +135,10 @@ class AsyncStream(Generic[T]):
 
 
 class AsyncClient(BaseClient):
-    """A client for asyncio. Cancelling a call that waits for a lease leaves the queue."""
+    """A client for asyncio. Cancelling a call that waits for a lease leaves the queue.
+
+    It has the same methods as `Client`, with `await`, `async with` and `async for`.
+    """
 
     def lease(self, name: str, **options: Unpack[AcquireOptions]) -> AsyncBlock[AsyncLease]:
         """Hold a lease during an `async with` block or a decorated function. A loss cancels it and raises LeaseLost."""
