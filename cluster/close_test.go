@@ -197,6 +197,7 @@ func TestNode_UnknownEntry_UnderLoad(t *testing.T) {
 
 // A node that cannot save its term or its vote stops, instead of voting twice.
 func TestNode_VoteNotSaved_Stops(t *testing.T) {
+	errFull := errors.New("no space left on device")
 	for _, step := range []clustertest.Write{clustertest.WriteTerm, clustertest.WriteVote} {
 		t.Run(string(step), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -208,7 +209,7 @@ func TestNode_VoteNotSaved_Stops(t *testing.T) {
 				c.Close(id)
 				c.Disk(id).Before = func(w clustertest.Write) error {
 					if full.Load() && w == step {
-						return errors.New("no space left on device")
+						return errFull
 					}
 					return nil
 				}
@@ -218,10 +219,9 @@ func TestNode_VoteNotSaved_Stops(t *testing.T) {
 				full.Store(true)
 				c.Crash(leader.ID()) // This starts an election, in which the follower's write fails.
 				err := awaitFailure(t, n)
-				if err == nil || !asError(err, new(error)) {
-					t.Errorf("the node stopped with %v, want an error", err)
+				if !errors.Is(err, errFull) {
+					t.Errorf("the node stopped with %v, want the error of its disk", err)
 				}
-				t.Log(err)
 				// Raft has stopped and no longer reads its queue, so the proposal must fail instead
 				// of blocking.
 				outcome := n.Propose(lease.Release{Name: "x", Holder: "h", Token: 1})

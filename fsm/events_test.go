@@ -37,6 +37,9 @@ func (f *eventReader) read(t *testing.T, limit int) fsm.EventPage {
 			return page
 		}
 		for _, e := range page.Entries {
+			if len(e.Events) == 0 {
+				t.Fatalf("a page contains entry %d, which has no events", e.Index)
+			}
 			for _, ev := range e.Events {
 				if ev.Index != e.Index || e.Index <= f.place || e.Index > page.UpTo {
 					t.Fatalf("event of index %d in entry %d of a page from %d to %d", ev.Index, e.Index, f.place, page.UpTo)
@@ -113,6 +116,9 @@ func TestMachine_Events_EntryWithoutEventsAdvancesReader(t *testing.T) {
 	if fmt.Sprint(f.seen) != "[5 granted]" || f.place != 9 {
 		t.Errorf("the reader saw %v and is at index %d, want the grant and index 9", f.seen, f.place)
 	}
+	if page := m.Events(0, 1); page.UpTo != 9 {
+		t.Errorf("the page with the last event ends at index %d, want 9", page.UpTo)
+	}
 }
 
 // A reader may start at an index that has not been applied yet. It receives no events until the log
@@ -157,6 +163,20 @@ func TestMachine_Events_RingKeepsLatestWholeEntries(t *testing.T) {
 	late := &eventReader{machine: m, place: page.Floor - 1}
 	if late.read(t, 10); !late.late {
 		t.Error("a reader below the floor cannot tell that it missed events")
+	}
+}
+
+// Entries with one event each use every slot of the ring, so a new entry must not overwrite an entry that
+// still counts as kept.
+func TestMachine_Events_FullRingOfSingleEvents(t *testing.T) {
+	m := fsm.New(fsm.Config{Fail: noFailure(t)})
+	const extra = 5
+	for i := range uint64(fsm.EventsKept + extra) {
+		m.Apply(entry(i+1, lease.Lead{Node: "n1"}))
+	}
+	f := &eventReader{machine: m, place: extra}
+	if page := f.read(t, 100); page.Floor != extra || len(f.seen) != fsm.EventsKept {
+		t.Errorf("%d events are kept after index %d, want %d after index %d", len(f.seen), page.Floor, fsm.EventsKept, extra)
 	}
 }
 

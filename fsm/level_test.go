@@ -30,6 +30,25 @@ func TestLevelOf_AgreesWithTheDecodedData(t *testing.T) {
 	})
 }
 
+// LevelOf and KindName need only the header, and accept data that ends within the header.
+func TestHeader_IsEnoughForLevelAndKind(t *testing.T) {
+	admit := string(fsm.EncodeCommand(lease.Admit{Name: "a"}))
+	for _, test := range []struct {
+		data, kind string
+		level      int
+	}{
+		{"", "unknown", 1},
+		{admit[:1], "unknown", 1},
+		{admit[:2], "admit", 2},
+		{"leasehold snapshot", "unknown", 1},
+		{"leasehold snapshot\x03", "unknown", 2},
+	} {
+		if kind, level := fsm.KindName([]byte(test.data)), fsm.LevelOf([]byte(test.data)); kind != test.kind || level != test.level {
+			t.Errorf("%q has the kind %s and level %d, want %s and %d", test.data, kind, level, test.kind, test.level)
+		}
+	}
+}
+
 func TestMachine_SnapshotOfAnUnknownVersion_StopsTheMachine(t *testing.T) {
 	var failure error
 	m := fsm.New(fsm.Config{Fail: func(err error) { failure = err }})

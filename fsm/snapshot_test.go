@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -241,6 +242,17 @@ func TestReadSnapshot_RejectsTruncatedOrTrailingBytes(t *testing.T) {
 	}
 	if _, err := fsm.ReadSnapshot(bytes.NewReader(append(bytes.Clone(whole), 0))); err == nil {
 		t.Error("ReadSnapshot accepted a snapshot with a trailing byte")
+	}
+}
+
+// A damaged length must not make the reader allocate that much memory. Without the limit, the first length
+// would end in an unexpected EOF, and the second in a panic.
+func TestReadSnapshot_RejectsAHugeRecordBeforeReadingIt(t *testing.T) {
+	for _, size := range []uint64{64<<10 + 1, 1 << 62} {
+		data := binary.AppendUvarint([]byte("leasehold snapshot\x02"), size)
+		if _, err := fsm.ReadSnapshot(bytes.NewReader(data)); err == nil || !strings.Contains(err.Error(), "malformed") {
+			t.Errorf("a record of %d bytes: got %v, want an error that calls it malformed", size, err)
+		}
 	}
 }
 

@@ -48,6 +48,7 @@ func TestEvent_Why(t *testing.T) {
 		{refused(lease.ErrNotHolder, 5, 0), "token 5 is live but alice does not hold it"},
 		{refused(lease.ErrLost, 3, 8), "the grant of token 3 ended at index 8"},
 		{refused(lease.ErrLost, 3, 0), "this lease has no grant with token 3, either live or among the last 1024 that ended"},
+		{refused(lease.ErrLost, 9, 0), "no grant can have token 9: the log has only reached index 9"},
 		{refused(lease.ErrRequestEnded, 3, 8), "the grant that this request made ended at index 8"},
 		{refused(lease.ErrRenewed, 3, 8), "token 3 was renewed at index 8"},
 		{refused(lease.ErrOldTerm, 3, 8), "token 3 got its full TTL again when a new leader took over at index 8"},
@@ -66,6 +67,18 @@ func TestEvent_Why(t *testing.T) {
 	}
 	if len(seen) != 13 {
 		t.Errorf("the cases cover %d kinds of events, want all 13", len(seen))
+	}
+}
+
+func TestEnded_Why_SaysWhoReleased(t *testing.T) {
+	for reason, want := range map[lease.Reason]string{
+		"":               "alice released it at index 9",
+		lease.ClientGone: "it was released at index 9 because its waiter had left: its client closed the connection",
+	} {
+		ended := lease.Ended{Holder: "alice", How: lease.Released, Reason: string(reason), Index: 9}
+		if got := ended.Why(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
 

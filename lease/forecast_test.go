@@ -102,6 +102,28 @@ func TestForecast_AgreesWithTable_WithSlots(t *testing.T) {
 	}
 }
 
+// The manual tells operators how the quota counts. The other tests compare the table only with itself.
+func TestTable_Usage_CountsAsTheManualSays(t *testing.T) {
+	const perLease, perWaiter, perRegister = 512, 16 << 10, 5 << 10
+	l := newLog(t)
+	for _, step := range []struct {
+		command lease.Command
+		added   int
+	}{
+		{lease.Acquire{Name: "a", Holder: "alice", RequestID: "r", Value: "v"}, perLease + len("a"+"alice"+"r"+"v")},
+		{lease.Renew{Name: "a", Holder: "alice", Token: 1, Value: new("longer")}, len("longer") - len("v")},
+		{lease.Acquire{Name: "a", Holder: "bob", RequestID: "r", Wait: time.Second}, perWaiter + len("a"+"bob"+"r")},
+		{lease.Acquire{Name: "db", Holder: "bob", RequestID: "r", Slots: 2}, 2*perLease + len("db"+"db~1"+"bob"+"r")},
+		{lease.Write{Register: "x", Value: "v"}, perRegister + len("x"+"v")},
+	} {
+		predicted, before := l.table.Forecast().Growth(step.command).Bytes, l.table.Usage().Bytes
+		l.apply(step.command)
+		if added := l.table.Usage().Bytes - before; added != int64(step.added) || predicted != added {
+			t.Errorf("%+v added %d bytes after a prediction of %d, want %d", step.command, added, predicted, step.added)
+		}
+	}
+}
+
 func TestMaxGrowth_EqualsSizeOfLargestWaiter(t *testing.T) {
 	c := lease.Acquire{
 		Name: strings.Repeat("n", lease.MaxNameLen), Holder: strings.Repeat("h", lease.MaxHolderLen), RequestID: "first",

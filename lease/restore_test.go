@@ -178,6 +178,15 @@ func TestRestore_RejectsWrongCountOfEndedGrants(t *testing.T) {
 	}
 }
 
+// Only a header that has neither a cluster ID nor a hash skips the comparison of the hash.
+func TestRestore_WithoutAHash_OnlyForANewCluster(t *testing.T) {
+	for clusterID, want := range map[string]bool{"": true, "old": false} {
+		if _, err := (&parts{header: lease.Header{ClusterID: clusterID}}).restore(); (err == nil) != want {
+			t.Errorf("with the cluster ID %q, Restore returned %v, want success: %t", clusterID, err, want)
+		}
+	}
+}
+
 // The snapshot of an empty table restores to an empty table that works.
 func TestRestore_EmptyTable(t *testing.T) {
 	l := newLog(t)

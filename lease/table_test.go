@@ -1,6 +1,7 @@
 package lease_test
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -155,5 +156,46 @@ func TestLease_State(t *testing.T) {
 		if got := tc.lease.State(); got != tc.want {
 			t.Errorf("%+v: got %s, want %s", tc.lease, got, tc.want)
 		}
+	}
+}
+
+// A reclaim that names a token replaces only that grant. Without slots, the log does not store the token,
+// so ResolveReclaim must reach the same decision.
+func TestTable_Reclaim_EndsOnlyTheNamedGrant(t *testing.T) {
+	const liveToken = 1
+	for _, slots := range []int{0, 1} {
+		for token, want := range map[uint64]bool{0: true, liveToken: true, liveToken + 1: false} {
+			var table lease.Table
+			c := lease.Acquire{Name: "a", Holder: "alice", RequestID: "old", TTL: time.Second, Slots: slots}
+			table.Apply(lease.Entry{Index: liveToken, Term: 1}, c)
+			c.RequestID, c.Reclaim, c.ReclaimToken = "new", true, token
+			logged := table.ResolveReclaim(c)
+			if slots == 0 {
+				logged.ReclaimToken = 0
+			}
+			if r := table.Apply(lease.Entry{Index: 5, Term: 1}, logged); (r.Err == nil) != want {
+				t.Errorf("with %d slots, the reclaim of token %d returned %v, want a new grant: %t", slots, token, r.Err, want)
+			}
+		}
+	}
+}
+
+// A write that would be refused must not create its register.
+func TestTable_RefuseFirstWrite(t *testing.T) {
+	l := newLog(t)
+	token := l.acquire("a", "alice", "r1")
+	l.apply(lease.Release{Name: "a", Holder: "alice", Token: token})
+	late := lease.Write{Register: "x", Token: token, Lease: "a"}
+	r, refused := l.table.RefuseFirstWrite(late)
+	if !refused || !errors.Is(r.Err, lease.ErrNotLive) || r.Events[0].Index != l.entry.Index || l.table.Register("x") != nil {
+		t.Errorf("a late first write: got %+v (refused: %t), want ErrNotLive for the next index, and no register", r, refused)
+	}
+	valid := lease.Write{Register: "x", Token: token}
+	if _, refused := l.table.RefuseFirstWrite(valid); refused {
+		t.Error("a valid first write is refused")
+	}
+	l.apply(valid)
+	if _, refused := l.table.RefuseFirstWrite(late); refused {
+		t.Error("a write to an existing register is refused before the log, so the register cannot count it")
 	}
 }

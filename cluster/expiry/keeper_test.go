@@ -49,6 +49,34 @@ func TestKeeper_Renew_MovesDeadline(t *testing.T) {
 	})
 }
 
+// A deadline that comes before Run's next regular check wakes Run.
+func TestKeeper_EarliestDeadline_WakesRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t)
+		synctest.Wait() // Run now sleeps for maxSleep.
+		want := time.Now().Add(maxSleep / 5)
+		b.acquire("short", maxSleep/5)
+		time.Sleep(time.Second)
+		b.wantExpireAt("short", want)
+	})
+}
+
+// A shared lease gets an Admit for each waiter that fits, and no proposal while no waiter fits.
+func TestKeeper_SharedLease_AdmitsWaitersThatFit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t)
+		writer := b.acquire("l", time.Hour)
+		for _, holder := range []string{"a", "b", "c", "d"} {
+			b.apply(lease.Acquire{Name: "l", Holder: holder, RequestID: "r", TTL: time.Hour, Wait: time.Minute, Slots: 3})
+		}
+		b.apply(lease.Release{Name: "l", Holder: writer.Holder, Token: writer.Token}) // admits the first waiter
+		time.Sleep(time.Second)
+		if l := b.get("l"); l.Sharing.Held != 3 || l.Waiters != 1 || len(b.others) != 2 {
+			t.Errorf("%d slots are held and %d requests wait after %v, want 3 and 1 after two Admits", l.Sharing.Held, l.Waiters, b.others)
+		}
+	})
+}
+
 // A renewal may change the TTL. The new TTL counts from the renewal, whether it is shorter or longer.
 func TestKeeper_Renew_OtherTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"leasehold/faults"
 	"leasehold/faults/lab"
+	"leasehold/lease"
 )
 
 func TestLeaseClock_FollowsInjectedFaults(t *testing.T) {
@@ -52,4 +53,17 @@ func TestLeaseClock_FollowsInjectedFaults(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestKeeper_PlannedExpiries_ListsOnlyGrants(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t)
+		g := b.acquire("held", time.Hour)
+		cooling := b.apply(lease.Acquire{Name: "cooling", Holder: "h", RequestID: "r", TTL: time.Hour, LockDelay: time.Minute})
+		b.apply(lease.Revoke{Name: "cooling", Token: cooling.Lease.Grant.Token})
+		want := lease.Expire{Name: "held", Token: g.Token, Renewal: g.Renewal, Term: harnessTerm}
+		if got := b.keeper.PlannedExpiries(); len(got) != 1 || got[0] != want {
+			t.Errorf("PlannedExpiries returned %+v, want only %+v", got, want)
+		}
+	})
 }

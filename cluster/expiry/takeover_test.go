@@ -134,3 +134,20 @@ func TestKeeper_Begin_RestartsWhatWasAppliedBefore(t *testing.T) {
 		}
 	})
 }
+
+// A leader that steps down must not wait until Arm has visited all inherited leases.
+func TestKeeper_Arm_EndsWithItsContext(t *testing.T) {
+	const leases = 1000
+	var table lease.Table
+	for i := range uint64(leases) {
+		table.Apply(lease.Entry{Index: i + 1, Term: 1}, lease.Acquire{Name: fmt.Sprint(i), Holder: "h", RequestID: "r", TTL: time.Second})
+	}
+	k := New(nil, nil, nil)
+	k.Begin(2, table.Snapshot())
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	k.Arm(ctx)
+	if len(k.leases) == leases {
+		t.Errorf("Arm has set all %d deadlines although its context had ended", leases)
+	}
+}

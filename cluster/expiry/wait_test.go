@@ -90,6 +90,46 @@ func TestKeeper_Wait_NoAbandonBeforeAnAcquire(t *testing.T) {
 	})
 }
 
+// A client that has received an error may retry, so its request keeps its position for WaitGrace.
+func TestKeeper_Wait_ClientMayReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t)
+		b.acquire("l", time.Hour)
+		request := lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
+		conn, _ := b.keeper.Connect(t.Context(), request)
+		b.apply(request)
+		conn.AcquireDone()
+		conn.Close(MayReturn)
+		want := time.Now().Add(WaitGrace)
+		time.Sleep(time.Minute)
+		b.idle()
+		if len(b.others) != 1 || !b.others[0].at.Equal(want) {
+			t.Errorf("the keeper proposed %v, want one Abandon at %v", b.others, want)
+		}
+	})
+}
+
+// The keeper remembers a request that was never queued for exactly as long as it has a connection.
+func TestKeeper_Wait_NeverQueued_LastsAsLongAsItsConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t)
+		request := lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
+		one, _ := b.keeper.Connect(t.Context(), request)
+		one.AcquireDone()
+		two, _ := b.keeper.Connect(t.Context(), request)
+		two.AcquireDone()
+		if two.IsOnly() {
+			t.Error("IsOnly is true while the request has two connections")
+		}
+		one.Close(HungUp)
+		if !two.IsOnly() {
+			t.Error("IsOnly is false after the other connection has closed")
+		}
+		two.Close(HungUp)
+		b.idle()
+	})
+}
+
 // idle fails the test if the keeper still remembers a request.
 func (b *harness) idle() {
 	b.t.Helper()
