@@ -27,8 +27,8 @@ func (f *eventReader) read(t *testing.T, limit int) fsm.EventPage {
 	t.Helper()
 	for {
 		page := f.machine.Events(f.place, limit)
-		if len(page.Entries) > limit {
-			t.Fatalf("a page has %d entries, want at most %d", len(page.Entries), limit)
+		if cap(page.Entries) > limit {
+			t.Fatalf("a page has room for %d entries, want at most %d", cap(page.Entries), limit)
 		}
 		if f.late = f.place < page.Floor; f.late {
 			if len(page.Entries) != 0 {
