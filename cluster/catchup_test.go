@@ -318,6 +318,9 @@ func TestCatchUp_OverPathThatBecomesLonger_KeepsItsSpeed(t *testing.T) {
 
 // The delay of a fast link varies, as on a busy wireless network. Smaller parts would not help.
 func TestCatchUp_WithJitter_KeepsItsSpeed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the median needs many runs; make check runs it")
+	}
 	const runs, limit = 9, 7 * time.Second
 	var times []time.Duration
 	for range runs {

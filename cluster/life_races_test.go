@@ -39,6 +39,9 @@ func TestLives_ForgottenOldVersion_DoesNotPreventARollingRestart(t *testing.T) {
 
 // The restored node once had a second member, which is down.
 func TestLives_RestoredNodeWithADeadNonvoter_DoesNotStopTheMajority(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two clusters take long to simulate; make check runs it")
+	}
 	for name, at := range map[string]string{"elsewhere": secondSite[0], "member": "n3:8000"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -89,6 +92,9 @@ func TestLives_RestoredNodeHasMoved_WatchesItsFirstAddress(t *testing.T) {
 
 // A cluster has removed its sole initial member, whose address the others spell differently in --join.
 func TestLives_ClusterThatWasNeverRestored_DoesNotClaimANewCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two clusters take long to simulate; make check runs it")
+	}
 	for offset := range 2 {
 		t.Run(fmt.Sprint(offset), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -122,6 +128,9 @@ func TestLives_ClusterThatWasNeverRestored_DoesNotClaimANewCluster(t *testing.T)
 // The forgotten n2 runs without a quorum beside the restored n1. Then the old n3 starts, and its check for
 // conflicts takes a moment. If n2 reported a quorum meanwhile, both lives would stop.
 func TestLives_StartingNode_DoesNotCountTowardAQuorum(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two clusters take long to simulate; make check runs it")
+	}
 	for _, slow := range []string{"silent address", "slow link"} {
 		for phase := range 2 {
 			t.Run(fmt.Sprint(slow, "-", phase), func(t *testing.T) {
@@ -159,7 +168,11 @@ func TestLives_StartingNode_DoesNotCountTowardAQuorum(t *testing.T) {
 
 // Both sites start within 1.5 s, in a random order, on links with latency.
 func TestLives_BothSitesStartTogether_ExactlyOneGrants(t *testing.T) {
-	for seed := range 20 {
+	seeds := 20
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := rand.New(rand.NewPCG(uint64(seed), 7))

@@ -153,6 +153,9 @@ func (s *sites) listen(address string, hello func() transport.Hello) (probes *at
 // The first site loses power, and the cluster is restored at the second site. When the power returns,
 // the old nodes start by themselves. The later life continues, unless a single node would stop several.
 func TestLives_OldSiteStartsAgain_OneLifeStops(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two clusters take long to simulate; make check runs it")
+	}
 	for _, tt := range []struct {
 		old, restored int
 		want          []string
@@ -176,6 +179,9 @@ func TestLives_OldSiteStartsAgain_OneLifeStops(t *testing.T) {
 
 // The first site is cut off, and n1's old name is pointed at the restored node, so that clients find it.
 func TestLives_OldNameLeadsToTheRestoredNode_OneLifeStops(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two clusters take long to simulate; make check runs it")
+	}
 	for size, want := range map[int][]string{1: firstSite, 3: secondSite} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSites(t, 3)
@@ -191,6 +197,9 @@ func TestLives_OldNameLeadsToTheRestoredNode_OneLifeStops(t *testing.T) {
 
 // The restored node was given one old address, once. The restored cluster still stops all old nodes.
 func TestLives_OldAddress_OutlivesTheFlag(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two clusters take long to simulate; make check runs it")
+	}
 	for name, change := range map[string]func(*sites){
 		"the restored node restarts": func(s *sites) {
 			s.close(secondSite...)
@@ -217,6 +226,9 @@ func TestLives_OldAddress_OutlivesTheFlag(t *testing.T) {
 
 // One machine of the earlier life runs while the restored cluster restarts, node by node.
 func TestLives_ForgottenMachine_DoesNotPreventARestart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two clusters take long to simulate; make check runs it")
+	}
 	for _, size := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSites(t, size)
@@ -349,6 +361,9 @@ func TestLives_EarlierVersionKeepsItsQuorum_RestoredClusterStops(t *testing.T) {
 
 // Without TLS, only a probe from a node with the same API keys stops the members.
 func TestLives_WithKeys_OnlyTheSameKeysStopTheOldSite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two clusters take long to simulate; make check runs it")
+	}
 	restored := []string{"n4:8000", "n5:8000", "n6:8000"}
 	for digit, want := range map[string][]string{"a": restored, "b": firstSite} {
 		synctest.Test(t, func(t *testing.T) {

@@ -85,6 +85,9 @@ func TestOverload_RenewalsAndExpiriesContinueAtTwiceTheCapacity(t *testing.T) {
 		},
 	} {
 		t.Run(kind, func(t *testing.T) {
+			if kind != "acquires" && testing.Short() {
+				t.Skip("a flood takes long to simulate; make check runs it")
+			}
 			synctest.Test(t, func(t *testing.T) {
 				c := clustertest.New(t, 3, clustertest.Options{})
 				leader, ctx := c.Leader(), t.Context()
@@ -289,6 +292,9 @@ func TestOverload_LargeBatchesOfOneClient_AreServed(t *testing.T) {
 
 // No other node would be a better leader.
 func TestOverload_WithEqualDisks_CausesNoElection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a flood takes long to simulate; make check runs it")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		leader := c.Leader()

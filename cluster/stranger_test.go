@@ -206,7 +206,11 @@ func TestFormation_ProbedUnderAnotherAddress_Waits(t *testing.T) {
 // The nodes from before a restore regain their quorum at about the moment at which they find the
 // restored node. Either they or the restored node must stop, but not both.
 func TestRestore_OldNodesReconnect_ExactlyOneLifeStops(t *testing.T) {
-	for moment := time.Duration(0); moment < time.Second; moment += 100 * time.Millisecond {
+	step := 100 * time.Millisecond
+	if testing.Short() {
+		step *= 5
+	}
+	for moment := time.Duration(0); moment < time.Second; moment += step {
 		synctest.Test(t, func(t *testing.T) {
 			c := clustertest.New(t, 3, clustertest.Options{})
 			transfer(t, c, "n1")

@@ -73,7 +73,11 @@ func TestForecast_AgreesWithTable(t *testing.T) {
 
 func TestForecast_AgreesWithTable_WithSlots(t *testing.T) {
 	holders := []string{"alice", "bob", "carol", "dave", "erin"}
-	for seed := range uint64(300) {
+	seeds := uint64(300)
+	if testing.Short() {
+		seeds = 30
+	}
+	for seed := range seeds {
 		rnd, w := rand.New(rand.NewPCG(seed, 0)), replay(t, nil)
 		var commands []lease.Command
 		var forecast *lease.Forecast

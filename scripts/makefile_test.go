@@ -26,9 +26,11 @@ func TestTestSelection_RunsOnlyTheSelectedTests(t *testing.T) {
 	r.write(t, "go.mod", "module m\n\ngo 1.26\n")
 	// The string is split so that the script does not mistake this test for a shortened one.
 	r.write(t, "a/a_test.go", header+test("Slow", "t.Log(testing."+"Short())")+test("SlowNot", "t.Fail()"))
+	r.write(t, "a/helper_test.go", header+"func quick() bool {\nreturn testing."+"Short()\n}\n"+test("ThroughHelper", "t.Log(quick())"))
 	r.write(t, "b/b_test.go", header+test("Quick", ""))
 
 	r.run(t, "bash", "-c", "scripts/tests.sh shortened | scripts/tests.sh only -v").expect(t, 0, "PASS: TestSlow ")
+	r.run(t, "scripts/tests.sh", "shortened").expect(t, 0, "TestThroughHelper ./a/helper_test.go")
 	r.run(t, "scripts/tests.sh", "only").expect(t, 1, "the list of tests is empty")
 	r.run(t, "scripts/tests.sh", "except", "./a", "-v").expect(t, 0, "PASS: TestQuick")
 	r.run(t, "scripts/tests.sh", "except", "./b").expect(t, 1, "FAIL: TestSlowNot")

@@ -44,12 +44,16 @@ except)
   go_test "$packages" "${@:3}"
   ;;
 shortened)
-  # A test counts if testing.Short or rapid.Check, which also obeys -short, appears between its
-  # first line and the next test. The examples are a separate module.
-  grep -rE --include='*_test.go' --exclude-dir=examples --exclude-dir=node_modules '^func Test|testing[.]Short|rapid[.]Check' . |
+  # A test counts if it calls testing.Short or rapid.Check, which also obeys -short. If a helper makes
+  # that call, every test in the helper's file counts. The examples are a separate module.
+  grep -rE --include='*_test.go' --exclude-dir=examples --exclude-dir=node_modules '^func |testing[.]Short|rapid[.]Check' . |
     awk -F: '
-      $2 ~ /^func Test/ { name = substr($2, 6, index($2, "(") - 6); next }
-      name { print name, $1; name = "" }'
+      $1 != file { file = $1; name = "" }
+      $2 ~ /^func Test/ { name = substr($2, 6, index($2, "(") - 6); files[name " " file] = file; next }
+      $2 ~ /^func / { name = ""; next }
+      name { direct[name " " file] = 1; next }
+      { throughHelper[file] = 1 }
+      END { for (test in files) if (test in direct || files[test] in throughHelper) print test }' | sort
   ;;
 only)
   list=$(cat)
