@@ -173,6 +173,9 @@ func (c *proxyConn) forward() {
 // Two followers are behind slow links, and the leader needs one of them for a majority. The other
 // voters could elect a leader too, but that leader would have to send the same data.
 func TestCatchUp_OverSlowLink_Completes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow link takes long to simulate; make check runs it")
+	}
 	for _, tc := range []struct {
 		name      string
 		leases    int

@@ -277,6 +277,9 @@ func TestLives_RollingRestart_IsNotStoppedByASingleNode(t *testing.T) {
 
 // Both lives begin at the same index, so the indexes of their nodes do not show which life is later.
 func TestLives_TwoRestoresAtOneMoment_OneLifeStops(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two clusters take long to simulate; make check runs it")
+	}
 	thirdSite := []string{"n1.third:8000", "n2.third:8000", "n3.third:8000"}
 	for _, size := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
@@ -323,6 +326,9 @@ func TestLives_TwoRestoredNodesStartTogether_OneStarts(t *testing.T) {
 
 // The restored cluster stops if a life that ignores its probes may grant leases, and only then.
 func TestLives_EarlierVersionKeepsItsQuorum_RestoredClusterStops(t *testing.T) {
+	if testing.Short() {
+		t.Skip("two clusters take long to simulate; make check runs it")
+	}
 	for name, tt := range map[string]struct {
 		level                       int
 		noQuorum, appends, mustStop bool

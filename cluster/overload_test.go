@@ -255,6 +255,9 @@ func floodWithBatches(t *testing.T, leader *cluster.Node, d time.Duration, clien
 }
 
 func TestOverload_LargeValues_DoNotBlockRenewals(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a flood takes long to simulate; make check runs it")
+	}
 	for _, tc := range []struct {
 		rate    int64 // bytes per second
 		clients int

@@ -156,6 +156,9 @@ func TestServer_Acquire_Wait_Memory(t *testing.T) {
 // The server notices that a waiting client has disconnected, even if the client first sent more
 // bytes that the server has not read.
 func TestServer_Acquire_NoticesDisconnectBehindUnreadBytes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	if runtime.GOOS != "linux" {
 		t.Skip("SKIPPED: only Linux reports a disconnect behind unread bytes")
 	}
