@@ -139,6 +139,13 @@ func TestExec_KillsProcessesThatLeftTheGroup(t *testing.T) {
 		r.expectAllExited(t, time.Now())
 		s.wasReleased(t, r.lease)
 	}))
+	t.Run("exec killed", each(long, func(t *testing.T, _ *server, r runaway) {
+		r.signal(t, syscall.SIGKILL)
+		r.expectAllExited(t, time.Now().Add(ttl))
+	}))
+	if testing.Short() {
+		return
+	}
 	t.Run("TERM", each(long, func(t *testing.T, s *server, r runaway) {
 		r.signal(t, syscall.SIGTERM)
 		r.expectExit(t, 143)
@@ -155,13 +162,6 @@ func TestExec_KillsProcessesThatLeftTheGroup(t *testing.T) {
 			t.Errorf("%s: stderr is %q, want a report of the revoke and no surviving process", r.lease, said)
 		}
 	}))
-	t.Run("exec killed", each(long, func(t *testing.T, _ *server, r runaway) {
-		r.signal(t, syscall.SIGKILL)
-		r.expectAllExited(t, time.Now().Add(ttl))
-	}))
-	if testing.Short() {
-		return
-	}
 	t.Run("guard killed", each(long, func(t *testing.T, s *server, r runaway) {
 		if err := syscall.Kill(r.guard(t), syscall.SIGKILL); err != nil {
 			t.Fatal(err)
