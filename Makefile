@@ -139,7 +139,7 @@ test-examples:
 check: build ## run all tests in full, and the compatibility checks
 	@code=0; \
 	$(MAKE) --no-print-directory -k timed-test-all RACE=$(RACE) || code=1; \
-	$(MAKE) --no-print-directory -k -j 2 timed-check-shortened timed-check-others timed-check-seeded timed-check-mutants timed-apidiff timed-kube-elector || code=1; \
+	$(MAKE) --no-print-directory -k -j 2 RACE=$(RACE) timed-check-shortened timed-check-others timed-check-seeded timed-check-mutants timed-apidiff timed-kube-elector || code=1; \
 	$(MAKE) --no-print-directory -k -j 2 timed-solutions timed-check-upgrade timed-check-clients || code=1; \
 	$(MAKE) --no-print-directory -k timed-check-conformance || code=1; \
 	exit $$code
@@ -149,8 +149,11 @@ timed-%:
 	@begun=$$(date +%s); $(MAKE) --no-print-directory $*; code=$$?; \
 	echo "---- make $* took $$(($$(date +%s) - begun)) s"; exit $$code
 
+# The race detector would make all these tests too slow, so it gets only those of concurrent code that
+# short mode hardly exercises.
 check-shortened:
 	$(SHORTENED) | grep -Ev '^Test(Mutants_AreCaught|Search|Sim) ' | scripts/tests.sh only -timeout 20m
+	$(if $(RACE),go test $(RACE) -timeout 20m ./cluster ./httpapi -run '^Test(Lives|Overload|CatchUp)_|NoticesDisconnect')
 
 # The search and the simulation are seeded here, so that a failure can be repeated exactly.
 check-seeded:
