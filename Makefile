@@ -149,8 +149,8 @@ timed-%:
 	@begun=$$(date +%s); $(MAKE) --no-print-directory $*; code=$$?; \
 	echo "---- make $* took $$(($$(date +%s) - begun)) s"; exit $$code
 
-# The race detector would make all these tests too slow, so it gets only those of concurrent code that
-# short mode hardly exercises.
+# The race detector would make all these tests too slow, so it runs only the tests of concurrent code
+# that short mode hardly exercises.
 check-shortened:
 	$(SHORTENED) | grep -Ev '^Test(Mutants_AreCaught|Search|Sim) ' | scripts/tests.sh only -timeout 20m
 	$(if $(RACE),go test $(RACE) -timeout 20m ./cluster ./httpapi -run '^Test(Lives|Overload|CatchUp)_|NoticesDisconnect')
