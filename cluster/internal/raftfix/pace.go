@@ -109,12 +109,13 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	target, margin := p.allowance(heartbeatTimeout)
 	took := max(time.Since(sent.sentAt)-p.roundTrip, target/partGrowth)
 	fits := int(float64(sent.size) * target.Seconds() / took.Seconds())
-	isLate := p.isHeartbeatLate(margin)
-	isHeldBack := isLate && sent.size >= p.limit
+	// The margin depends on the round trip, so it cannot decide when to measure the round trip again.
+	isDelayed := p.isHeartbeatLate(heartbeatTimeout / 9)
+	isHeldBack := isDelayed && sent.size >= p.limit
 	if isHeldBack && p.measuring == nil && time.Since(p.measuredAt) > 4*heartbeatTimeout {
 		p.measuring = make(chan struct{})
 	}
-	if p.isHeartbeatLate(heartbeatTimeout/9) && took > heartbeatTimeout/3 {
+	if isDelayed && took > heartbeatTimeout/3 {
 		p.narrowAt = time.Now()
 	}
 	if took > target*9/10 {
@@ -122,7 +123,7 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	} else {
 		p.slowInARow = 0
 	}
-	isTooLarge := isLate && took > target
+	isTooLarge := p.isHeartbeatLate(margin) && took > target
 	if isTooLarge || p.slowInARow >= slowParts {
 		p.saturatedAt = time.Now()
 	}
