@@ -71,7 +71,9 @@ type proxy struct {
 	jitter atomic.Int64
 
 	// If isShared is set, all connections to a node wait in one queue. Otherwise each has the full rate.
+	// With isOneLink, all nodes behind the proxy share one queue.
 	isShared  bool
+	isOneLink bool
 	mu        sync.Mutex        // guards busyUntil
 	busyUntil map[any]time.Time // by address or by connection
 }
@@ -115,6 +117,9 @@ func (n proxyNetwork) Dial(ctx context.Context, address string) (net.Conn, error
 	proxied := &proxyConn{Conn: c, proxy: n.proxy, queue: c, buffer: make(chan packet, 1024), closed: make(chan struct{})}
 	if n.proxy.isShared {
 		proxied.queue = address
+	}
+	if n.proxy.isOneLink {
+		proxied.queue = n.proxy
 	}
 	go proxied.forward()
 	return proxied, nil
@@ -243,6 +248,41 @@ func timeToGrant(t *testing.T, n *cluster.Node, limit time.Duration) time.Durati
 	}
 	t.Fatalf("%s has granted nothing within %v", n.ID(), limit)
 	return 0
+}
+
+// Two followers catch up through one queue, and the leader needs one of them for a majority. The parts
+// for one follower must not pass for a longer round trip to the other follower, which would cause an
+// election in every third run.
+func TestCatchUp_OfTwoFollowersOverOneLink_RarelyCausesAnElection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the rate needs many runs; make check runs it")
+	}
+	const runs, limit = 60, 11
+	elections := 0
+	for range runs {
+		synctest.Test(t, func(t *testing.T) {
+			p := &proxy{to: []string{"n3", "n4"}, isOneLink: true}
+			c := clustertest.New(t, 5, p.options(true))
+			transfer(t, c, "n1")
+			c.Crash("n4")
+			n1 := leaveBehind(t, c, 200)
+			term := n1.Status().Term
+			p.rate.Store(250_000)
+			defer p.rate.Store(0)
+			p.jitter.Store(int64(10 * time.Millisecond))
+			n3, n4 := c.Start("n3"), c.Start("n4")
+			time.Sleep(time.Second)
+			c.Crash("n2")
+			mustCatchUp(t, n3, n1, time.Minute)
+			mustCatchUp(t, n4, n1, time.Minute)
+			if n1.Status().Term != term {
+				elections++
+			}
+		})
+	}
+	if elections > limit {
+		t.Errorf("the term has changed in %d of %d runs, want at most %d", elections, runs, limit)
+	}
 }
 
 // The leader needs n3 for a majority, and its heartbeats wait in the same queue as the data for n3.

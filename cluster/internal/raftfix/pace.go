@@ -32,6 +32,9 @@ import (
 //
 // Smaller parts do not help against jitter either. So the leader tolerates every delay that the
 // heartbeat timeout allows, until it has evidence that its own parts fill a queue (pace.allowance).
+// A tolerated delay causes a measurement only if it is steady. With jitter, the result would be too long,
+// and the parts would grow too large. The same would happen to two followers that catch up through one
+// queue, so the links of followers that catch up together count as saturated.
 //
 // The goroutine that replicates to a follower begins its parts. It races with the goroutine that sends
 // the heartbeats to confirm them, and only the first confirmation counts.
@@ -50,6 +53,9 @@ const (
 	// slowParts is how many parts in a row must take their full time to show that a link is saturated.
 	// Jitter alone lets a part pass quickly now and then.
 	slowParts = 7
+	// steadyHeartbeats is how many heartbeats in a row must take as long as their predecessor to show
+	// that a delay is steady.
+	steadyHeartbeats = 3
 )
 
 // pace is what a term has shown about the link to a follower. It is guarded by followers.mu.
@@ -68,6 +74,9 @@ type pace struct {
 	roundTrip   time.Duration // of a heartbeat that waits behind no part
 	measuredAt  time.Time     // when the latest measurement of roundTrip ended
 	measuring   chan struct{} // closed when the state measuring ends; nil in the other states
+
+	lastTook     time.Duration // the duration of the previous heartbeat
+	steadyInARow int           // see steadyHeartbeats
 }
 
 // part is data that was handed to the network in one piece.
@@ -109,9 +118,9 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	target, margin := p.allowance(heartbeatTimeout)
 	took := max(time.Since(sent.sentAt)-p.roundTrip, target/partGrowth)
 	fits := int(float64(sent.size) * target.Seconds() / took.Seconds())
-	// The margin depends on the round trip, so it cannot decide when to measure the round trip again.
-	isDelayed := p.isHeartbeatLate(heartbeatTimeout / 9)
-	isHeldBack := isDelayed && sent.size >= p.limit
+	isLate, isDelayed := p.isHeartbeatLate(margin), p.isHeartbeatLate(heartbeatTimeout/9)
+	mayBeLonger := isLate || isDelayed && p.steadyInARow >= steadyHeartbeats
+	isHeldBack := mayBeLonger && sent.size >= p.limit
 	if isHeldBack && p.measuring == nil && time.Since(p.measuredAt) > 4*heartbeatTimeout {
 		p.measuring = make(chan struct{})
 	}
@@ -123,13 +132,23 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	} else {
 		p.slowInARow = 0
 	}
-	isTooLarge := p.isHeartbeatLate(margin) && took > target
+	isTooLarge := isLate && took > target
 	if isTooLarge || p.slowInARow >= slowParts {
 		p.saturatedAt = time.Now()
 	}
 	if isTooLarge || fits > p.limit {
 		p.limit = max(fits, minPartBytes)
 	}
+}
+
+// noteHeartbeat records whether a heartbeat took as long as the previous heartbeat.
+func (p *pace) noteHeartbeat(took, heartbeatTimeout time.Duration) {
+	if (took - p.lastTook).Abs() < heartbeatTimeout/50 {
+		p.steadyInARow++
+	} else {
+		p.steadyInARow = 0
+	}
+	p.lastTook = took
 }
 
 // endMeasuring lets the next part begin, and postpones the next measurement.
@@ -162,7 +181,27 @@ func (p *pace) nextTerm() pace {
 
 // changePace changes the pace of a follower in a term, and returns the result.
 func (s *Shim) changePace(id raft.ServerID, term uint64, change func(*pace)) pace {
-	return s.followers.update(id, term, func(f *follower) { change(&f.pace) }).pace
+	return s.followers.update(id, term, func(f *follower) {
+		change(&f.pace)
+		if f.pace.isCatchingUp() && s.followers.isAnotherCatchingUpLocked(id, term) {
+			f.pace.saturatedAt = time.Now()
+		}
+	}).pace
+}
+
+// isCatchingUp reports whether a follower that responds is being sent a part of the full size.
+func (p *pace) isCatchingUp() bool {
+	return p.isConnected && p.unconfirmed != nil && p.unconfirmed.size >= p.limit
+}
+
+// isAnotherCatchingUpLocked reports whether a follower other than id is catching up in a term.
+func (fs *followers) isAnotherCatchingUpLocked(id raft.ServerID, term uint64) bool {
+	for otherID, other := range fs.all {
+		if otherID != id && other.term == term && other.pace.isCatchingUp() {
+			return true
+		}
+	}
+	return false
 }
 
 // nextLimit waits while the round trip is being measured, and returns the size of the next part.
@@ -202,6 +241,7 @@ func (s *Shim) sendHeartbeat(id raft.ServerID, term uint64, send func() error) e
 	err := send()
 	s.changePace(id, term, func(p *pace) {
 		took, wasIdle := time.Since(before.heartbeatAt), before.unconfirmed == nil && !before.isSending
+		p.noteHeartbeat(took, s.heartbeatTimeout)
 		switch {
 		case err != nil:
 			p.limit = p.restartLimit()

@@ -7,15 +7,26 @@ import (
 )
 
 // A delay that the allowance tolerates may be a longer round trip. If the leader did not measure it, every
-// part would seem to take that long, and the parts would stop growing.
-func TestPace_ToleratedDelay_MeasuresTheRoundTrip(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := pace{limit: firstPartBytes, heartbeatAt: time.Now()}
-		sent := p.begin(p.limit)
-		time.Sleep(200 * time.Millisecond)
-		p.confirm(sent, 500*time.Millisecond)
-		if isMeasuring := p.measuring != nil; !isMeasuring || p.limit < firstPartBytes {
-			t.Errorf("the limit is %d (measuring: %t), want a measurement and no lower limit", p.limit, isMeasuring)
-		}
-	})
+// part would seem to take that long, and the parts would hardly grow. Jitter must not be measured.
+func TestPace_ToleratedDelay_IsMeasuredOnlyIfSteady(t *testing.T) {
+	const timeout = 500 * time.Millisecond
+	for millis, want := range map[[4]time.Duration]bool{
+		{200, 203, 200, 200}: true,
+		{200, 120, 200, 200}: false,
+		{120, 200, 200, 200}: false,
+		{20, 20, 20, 20}:     false,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := pace{limit: firstPartBytes, heartbeatAt: time.Now()}
+			for _, took := range millis {
+				p.noteHeartbeat(took*time.Millisecond, timeout)
+			}
+			sent := p.begin(p.limit)
+			time.Sleep(millis[3] * time.Millisecond)
+			p.confirm(sent, timeout)
+			if isMeasuring := p.measuring != nil; isMeasuring != want {
+				t.Errorf("after heartbeats of %d ms, measuring is %t, want %t", millis, isMeasuring, want)
+			}
+		})
+	}
 }
