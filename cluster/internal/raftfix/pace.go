@@ -119,7 +119,8 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	took := max(time.Since(sent.sentAt)-p.roundTrip, target/partGrowth)
 	fits := int(float64(sent.size) * target.Seconds() / took.Seconds())
 	isLate, isDelayed := p.isHeartbeatLate(margin), p.isHeartbeatLate(heartbeatTimeout/9)
-	mayBeLonger := isLate || isDelayed && p.steadyInARow >= steadyHeartbeats
+	isSteadilyDelayed := p.steadyInARow >= steadyHeartbeats && p.lastTook > p.roundTrip+heartbeatTimeout/9
+	mayBeLonger := isLate || isDelayed && isSteadilyDelayed
 	isHeldBack := mayBeLonger && sent.size >= p.limit
 	if isHeldBack && p.measuring == nil && time.Since(p.measuredAt) > 4*heartbeatTimeout {
 		p.measuring = make(chan struct{})

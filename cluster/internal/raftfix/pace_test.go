@@ -14,7 +14,7 @@ func TestPace_ToleratedDelay_IsMeasuredOnlyIfSteady(t *testing.T) {
 		{200, 203, 200, 200}: true,
 		{200, 120, 200, 200}: false,
 		{120, 200, 200, 200}: false,
-		{20, 20, 20, 20}:     false,
+		{20, 20, 20, 20}:     false, // the delay is a single spike
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := pace{limit: firstPartBytes, heartbeatAt: time.Now()}
@@ -22,7 +22,7 @@ func TestPace_ToleratedDelay_IsMeasuredOnlyIfSteady(t *testing.T) {
 				p.noteHeartbeat(took*time.Millisecond, timeout)
 			}
 			sent := p.begin(p.limit)
-			time.Sleep(millis[3] * time.Millisecond)
+			time.Sleep(200 * time.Millisecond)
 			p.confirm(sent, timeout)
 			if isMeasuring := p.measuring != nil; isMeasuring != want {
 				t.Errorf("after heartbeats of %d ms, measuring is %t, want %t", millis, isMeasuring, want)
