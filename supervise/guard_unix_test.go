@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+	"time"
 )
 
 // During a grace period, another process of the job can get the process ID that the command had. The
@@ -26,5 +27,27 @@ func TestGuard_ReportsTheEndOfTheCommandOnce(t *testing.T) {
 	closeAll(w)
 	if reports, _ := io.ReadAll(r); len(reports) > 0 {
 		t.Errorf("the guard has reported %q, want nothing", reports)
+	}
+}
+
+// A guard that was paused before it started the command finds deadlines in its pipe that have passed.
+func TestGuard_StartsTheCommandOnlyUnderAFutureDeadline(t *testing.T) {
+	past, future := bootTime(), bootTime()+time.Hour
+	for _, tc := range []struct {
+		name      string
+		deadlines []time.Duration
+		want      time.Duration // zero if the command must not start
+	}{
+		{"the lease was lost", []time.Duration{past}, 0},
+		{"the lease was renewed", []time.Duration{past, future}, future},
+	} {
+		orders := make(chan message, len(tc.deadlines))
+		for _, deadline := range tc.deadlines {
+			orders <- message{word: orderUntil, number: int64(deadline)}
+		}
+		close(orders)
+		if got, starts := futureDeadline(orders); got != tc.want || starts != (tc.want != 0) {
+			t.Errorf("%s: futureDeadline returned %v, %t; want the deadline %v", tc.name, got, starts, tc.want)
+		}
 	}
 }
