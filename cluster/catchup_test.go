@@ -250,9 +250,8 @@ func timeToGrant(t *testing.T, n *cluster.Node, limit time.Duration) time.Durati
 	return 0
 }
 
-// Two followers catch up through one queue, and the leader needs one of them for a majority. The parts
-// for one follower must not pass for a longer round trip to the other follower, which would cause an
-// election in every third run.
+// Two followers catch up through one queue, and the leader needs one of them for a majority. A leader
+// that mistook every delayed heartbeat for a longer round trip would lose its term in every third run.
 func TestCatchUp_OfTwoFollowersOverOneLink_RarelyCausesAnElection(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the rate needs many runs; make check runs it")

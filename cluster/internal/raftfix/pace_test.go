@@ -30,3 +30,29 @@ func TestPace_ToleratedDelay_IsMeasuredOnlyIfSteady(t *testing.T) {
 		})
 	}
 }
+
+// Two followers that catch up together may share a queue, so each gets only the allowance of a saturated link.
+func TestPace_FollowersThatCatchUpTogether_CountAsSaturated(t *testing.T) {
+	full := pace{limit: firstPartBytes, isConnected: true, unconfirmed: &part{size: firstPartBytes}}
+	small, silent := full, full
+	small.unconfirmed, silent.isConnected = &part{size: minPartBytes}, false
+	for _, tc := range []struct {
+		name  string
+		other pace
+		term  uint64
+		want  bool
+	}{
+		{"receives a full part", full, 2, true},
+		{"receives a small part", small, 2, false},
+		{"does not respond", silent, 2, false},
+		{"received a full part in an earlier term", full, 1, false},
+	} {
+		run(t, func(t *testing.T, f *fixture) {
+			f.shim.changePace("n2", tc.term, func(p *pace) { *p = tc.other })
+			got := f.shim.changePace("n3", 2, func(p *pace) { *p = full })
+			if isSaturated := !got.saturatedAt.IsZero(); isSaturated != tc.want {
+				t.Errorf("the other follower %s: saturated is %t, want %t", tc.name, isSaturated, tc.want)
+			}
+		})
+	}
+}
