@@ -228,7 +228,7 @@ func TestKeep_DoesNotHoldAGrantThatItsClientEndsConcurrently(t *testing.T) {
 	} {
 		for _, keepIsFirst := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
-				const step = 100 * time.Millisecond
+				const step = 10 * time.Millisecond // so short that the client sends no request twice
 				c := interceptedClient(t, clienttest.NewServer(t), nil, func(r *http.Request, _ string, pass func() (*http.Response, error)) (*http.Response, error) {
 					switch {
 					case r.URL.Path == "/v1/renew" && keepIsFirst:
