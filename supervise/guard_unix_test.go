@@ -36,18 +36,19 @@ func TestGuard_StartsTheCommandOnlyUnderAFutureDeadline(t *testing.T) {
 	for _, tc := range []struct {
 		name      string
 		deadlines []time.Duration
-		want      time.Duration // zero if the command must not start
+		want      time.Duration
+		starts    bool
 	}{
-		{"the lease was lost", []time.Duration{past}, 0},
-		{"the lease was renewed", []time.Duration{past, future}, future},
+		{"the lease was lost", []time.Duration{past}, 0, false},
+		{"the lease was renewed", []time.Duration{past, future}, future, true},
 	} {
 		orders := make(chan message, len(tc.deadlines))
 		for _, deadline := range tc.deadlines {
 			orders <- message{word: orderUntil, number: int64(deadline)}
 		}
 		close(orders)
-		if got, starts := futureDeadline(orders); got != tc.want || starts != (tc.want != 0) {
-			t.Errorf("%s: futureDeadline returned %v, %t; want the deadline %v", tc.name, got, starts, tc.want)
+		if got, starts := futureDeadline(orders); got != tc.want || starts != tc.starts {
+			t.Errorf("%s: futureDeadline returned %v, %t; want %v, %t", tc.name, got, starts, tc.want, tc.starts)
 		}
 	}
 }

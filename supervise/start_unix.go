@@ -53,8 +53,8 @@ func startJob(l *client.Lease, command []string) (*job, error) {
 }
 
 // waitForStart waits until the command has been started, or may have been by a guard that
-// is gone. The guard starts nothing after the deadline that it knows. So it is sent later
-// ones, and if the lease is lost meanwhile, there will be none.
+// is gone. The guard checks its deadline just before it starts the command. So it is sent later
+// deadlines, and if the lease is lost meanwhile, there will be none.
 func (j *job) waitForStart() error {
 	late, starting := time.After(startTimeout), false
 	tick := time.NewTicker(startTimeout / 100)
