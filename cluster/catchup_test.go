@@ -250,8 +250,8 @@ func timeToGrant(t *testing.T, n *cluster.Node, limit time.Duration) time.Durati
 	return 0
 }
 
-// Two followers catch up through one queue, and the leader needs one of them for a majority. A leader
-// that mistook every delayed heartbeat for a longer round trip would lose its term in every third run.
+// Two followers catch up through one queue, and the leader needs one of them for a majority. The parts
+// for one follower must not lead to larger parts for the other follower, because both delay the heartbeats.
 func TestCatchUp_OfTwoFollowersOverOneLink_RarelyCausesAnElection(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the rate needs many runs; make check runs it")
@@ -363,7 +363,7 @@ func TestCatchUp_WithJitter_KeepsItsSpeed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the median needs many runs; make check runs it")
 	}
-	const runs, limit = 9, 7 * time.Second
+	const runs, limit = 25, 8 * time.Second
 	var times []time.Duration
 	for range runs {
 		synctest.Test(t, func(t *testing.T) {
@@ -382,25 +382,26 @@ func TestCatchUp_WithJitter_KeepsItsSpeed(t *testing.T) {
 	}
 }
 
-// The parts of a saturated link leave room for its rate to fall.
+// From the beginning of a catch-up, the parts leave room for the link to get worse.
 func TestCatchUp_OverLinkThatBecomesSlower_KeepsTheLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := &proxy{to: []string{"n3"}, isShared: true}
-		c := clustertest.New(t, 3, p.options(true))
-		n1 := leaveBehind(t, c, 500)
-		term := n1.Status().Term
-		p.rate.Store(250_000)
-		p.jitter.Store(int64(30 * time.Millisecond))
-		n3 := c.Start("n3")
-		time.Sleep(time.Second)
-		c.Crash("n2")
-		time.Sleep(3 * time.Second)
-		p.rate.Store(110_000)
-		mustCatchUp(t, n3, n1, time.Minute)
-		if got := n1.Status().Term; got != term {
-			t.Errorf("the term has changed from %d to %d", term, got)
-		}
-	})
+	for _, after := range []time.Duration{2 * time.Second, 4 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &proxy{to: []string{"n3"}, isShared: true}
+			c := clustertest.New(t, 3, p.options(true))
+			n1 := leaveBehind(t, c, 300)
+			term := n1.Status().Term
+			p.rate.Store(250_000)
+			n3 := c.Start("n3")
+			time.Sleep(time.Second)
+			c.Crash("n2")
+			time.Sleep(after - time.Second)
+			p.rate.Store(110_000)
+			mustCatchUp(t, n3, n1, time.Minute)
+			if got := n1.Status().Term; got != term {
+				t.Errorf("the link became slower after %v, and the term has changed from %d to %d", after, term, got)
+			}
+		})
+	}
 }
 
 // While n3 receives a snapshot, the leader writes many more entries than it normally keeps.

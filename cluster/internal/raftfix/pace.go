@@ -30,11 +30,13 @@ import (
 // A heartbeat is also late if the path has become longer, and then smaller parts would not help. So
 // now and then the leader sends no part until it has measured the round trip again.
 //
-// Smaller parts do not help against jitter either. So the leader tolerates every delay that the
-// heartbeat timeout allows, until it has evidence that its own parts fill a queue (pace.allowance).
-// A tolerated delay causes a measurement only if it is steady. With jitter, the result would be too long,
-// and the parts would grow too large. The same would happen to two followers that catch up through one
-// queue, so the links of followers that catch up together count as saturated.
+// Smaller parts do not help against jitter either. But a leader that tolerates longer delays has no
+// reserve if the link gets worse, so it tolerates them (pace.allowance) only under two conditions:
+//
+//   - It has seen heavy jitter that its own parts cannot have caused (pace.noteJitter).
+//   - The link is not saturated: its parts do not seem to fill a queue. Two followers that catch up
+//     together may share a queue, where the parts of one look like jitter to the other, so both links
+//     count as saturated.
 //
 // The goroutine that replicates to a follower begins its parts. It races with the goroutine that sends
 // the heartbeats to confirm them, and only the first confirmation counts.
@@ -48,14 +50,11 @@ const (
 	// entryOverhead is roughly the encoded size of an entry without its data.
 	entryOverhead = 64
 	// narrowFor is how long a link counts as narrow after a part has failed or delayed a heartbeat.
-	// A link counts as saturated for the same time.
+	// Jitter and saturation are remembered for the same time.
 	narrowFor = time.Minute
 	// slowParts is how many parts in a row must take their full time to show that a link is saturated.
 	// Jitter alone lets a part pass quickly now and then.
 	slowParts = 7
-	// steadyHeartbeats is how many heartbeats in a row must take as long as their predecessor to show
-	// that a delay is steady.
-	steadyHeartbeats = 3
 )
 
 // pace is what a term has shown about the link to a follower. It is guarded by followers.mu.
@@ -66,7 +65,10 @@ type pace struct {
 
 	narrowAt time.Time // when a part last failed or delayed a heartbeat; outlasts the term
 
-	saturatedAt time.Time // when the parts last filled the link; outlasts the term
+	idleTook time.Duration // the duration of the latest heartbeat that waited behind no part
+	jitterAt time.Time     // when a heartbeat last showed heavy jitter
+
+	saturatedAt time.Time // when the parts last filled a link with jitter; outlasts the term
 	slowInARow  int       // see slowParts
 
 	heartbeatAt time.Time     // when the heartbeat in flight was sent, or zero
@@ -74,9 +76,6 @@ type pace struct {
 	roundTrip   time.Duration // of a heartbeat that waits behind no part
 	measuredAt  time.Time     // when the latest measurement of roundTrip ended
 	measuring   chan struct{} // closed when the state measuring ends; nil in the other states
-
-	lastTook     time.Duration // the duration of the previous heartbeat
-	steadyInARow int           // see steadyHeartbeats
 }
 
 // part is data that was handed to the network in one piece.
@@ -94,13 +93,13 @@ func (p *pace) begin(size int) *part {
 
 // allowance returns how long a part should occupy the link, and by how much it may delay a heartbeat.
 //
-// At first, both are nearly all that the heartbeat timeout leaves after a round trip and the pause
-// between two heartbeats. A saturated link gets a third of the timeout, so that its rate can fall
-// without causing an election. That is still longer than the pause, so the pause alone never keeps the
-// limit from growing.
+// A part normally gets a third of the heartbeat timeout, so that the link's rate can fall without
+// causing an election. That is longer than the pause between two heartbeats, so the pause alone never
+// keeps the limit from growing. On an unsaturated link with jitter, both durations are nearly all that
+// the timeout leaves after a round trip and the pause.
 func (p *pace) allowance(heartbeatTimeout time.Duration) (target, margin time.Duration) {
 	target, margin = heartbeatTimeout/3, heartbeatTimeout/9
-	if time.Since(p.saturatedAt) < narrowFor {
+	if !p.hasJitter() || time.Since(p.saturatedAt) < narrowFor {
 		return target, margin
 	}
 	spare := heartbeatTimeout*4/5 - p.roundTrip
@@ -119,22 +118,21 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	took := max(time.Since(sent.sentAt)-p.roundTrip, target/partGrowth)
 	fits := int(float64(sent.size) * target.Seconds() / took.Seconds())
 	isLate, isDelayed := p.isHeartbeatLate(margin), p.isHeartbeatLate(heartbeatTimeout/9)
-	isSteadilyDelayed := p.steadyInARow >= steadyHeartbeats && p.lastTook > p.roundTrip+heartbeatTimeout/9
-	mayBeLonger := isLate || isDelayed && isSteadilyDelayed
-	isHeldBack := mayBeLonger && sent.size >= p.limit
+	isHeldBack := isLate && sent.size >= p.limit
 	if isHeldBack && p.measuring == nil && time.Since(p.measuredAt) > 4*heartbeatTimeout {
 		p.measuring = make(chan struct{})
 	}
 	if isDelayed && took > heartbeatTimeout/3 {
 		p.narrowAt = time.Now()
 	}
-	if took > target*9/10 {
+	if p.hasJitter() && took > target*9/10 {
 		p.slowInARow++
 	} else {
 		p.slowInARow = 0
 	}
 	isTooLarge := isLate && took > target
-	if isTooLarge || p.slowInARow >= slowParts {
+	isSaturated := isTooLarge || p.slowInARow >= slowParts
+	if p.hasJitter() && isSaturated { // Until jitter is recognized, it looks like saturation.
 		p.saturatedAt = time.Now()
 	}
 	if isTooLarge || fits > p.limit {
@@ -142,15 +140,15 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	}
 }
 
-// noteHeartbeat records whether a heartbeat took as long as the previous heartbeat.
-func (p *pace) noteHeartbeat(took, heartbeatTimeout time.Duration) {
-	if (took - p.lastTook).Abs() < heartbeatTimeout/50 {
-		p.steadyInARow++
-	} else {
-		p.steadyInARow = 0
+// noteJitter records jitter if a heartbeat was much faster than the latest heartbeat on the idle link.
+// Neither a part nor a longer path explains that. A delay of a whole timeout is an outage, not jitter.
+func (p *pace) noteJitter(took, heartbeatTimeout time.Duration) {
+	if p.idleTook < heartbeatTimeout && p.idleTook-took > heartbeatTimeout/5 {
+		p.jitterAt = time.Now()
 	}
-	p.lastTook = took
 }
+
+func (p *pace) hasJitter() bool { return time.Since(p.jitterAt) < narrowFor }
 
 // endMeasuring lets the next part begin, and postpones the next measurement.
 func (p *pace) endMeasuring() {
@@ -242,12 +240,14 @@ func (s *Shim) sendHeartbeat(id raft.ServerID, term uint64, send func() error) e
 	err := send()
 	s.changePace(id, term, func(p *pace) {
 		took, wasIdle := time.Since(before.heartbeatAt), before.unconfirmed == nil && !before.isSending
-		p.noteHeartbeat(took, s.heartbeatTimeout)
+		if err == nil {
+			p.noteJitter(took, s.heartbeatTimeout)
+		}
 		switch {
 		case err != nil:
 			p.limit = p.restartLimit()
 		case wasIdle && before.isConnected:
-			p.roundTrip = took
+			p.roundTrip, p.idleTook = took, took
 			p.endMeasuring()
 		default:
 			p.roundTrip = min(p.roundTrip, took)
