@@ -358,30 +358,6 @@ func TestCatchUp_OverPathThatBecomesLonger_KeepsItsSpeed(t *testing.T) {
 	})
 }
 
-// The delay of a fast link varies, as on a busy wireless network. Smaller parts would not help.
-func TestCatchUp_WithJitter_KeepsItsSpeed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the median needs many runs; make check runs it")
-	}
-	const runs, limit = 25, 8 * time.Second
-	var times []time.Duration
-	for range runs {
-		synctest.Test(t, func(t *testing.T) {
-			p := &proxy{to: []string{"n3"}}
-			c := clustertest.New(t, 3, p.options(true))
-			n1 := leaveBehind(t, c, 1500)
-			p.jitter.Store(int64(300 * time.Millisecond))
-			defer p.jitter.Store(0)
-			began := time.Now()
-			mustCatchUp(t, c.Start("n3"), n1, 2*time.Minute)
-			times = append(times, time.Since(began))
-		})
-	}
-	if slices.Sort(times); times[runs/2] > limit {
-		t.Errorf("the follower needed %v, want a median of at most %v", times, limit)
-	}
-}
-
 // From the beginning of a catch-up, the parts leave room for the link to get worse.
 func TestCatchUp_OverLinkThatBecomesSlower_KeepsTheLeader(t *testing.T) {
 	for _, after := range []time.Duration{2 * time.Second, 4 * time.Second} {

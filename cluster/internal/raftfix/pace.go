@@ -30,13 +30,8 @@ import (
 // A heartbeat is also late if the path has become longer, and then smaller parts would not help. So
 // now and then the leader sends no part until it has measured the round trip again.
 //
-// Smaller parts do not help against jitter either. But a leader that tolerates longer delays has no
-// reserve if the link gets worse, so it tolerates them (pace.allowance) only under two conditions:
-//
-//   - It has seen heavy jitter that its own parts cannot have caused (pace.noteJitter).
-//   - The link is not saturated: its parts do not seem to fill a queue. Two followers that catch up
-//     together may share a queue, where the parts of one look like jitter to the other, so both links
-//     count as saturated.
+// Jitter also makes the parts smaller, and so slows a catch-up. The leader accepts that, because a leader
+// that tolerates longer delays has no reserve, and loses its term if the link then gets worse.
 //
 // The goroutine that replicates to a follower begins its parts. It races with the goroutine that sends
 // the heartbeats to confirm them, and only the first confirmation counts.
@@ -50,11 +45,7 @@ const (
 	// entryOverhead is roughly the encoded size of an entry without its data.
 	entryOverhead = 64
 	// narrowFor is how long a link counts as narrow after a part has failed or delayed a heartbeat.
-	// Jitter and saturation are remembered for the same time.
 	narrowFor = time.Minute
-	// slowParts is how many parts in a row must take their full time to show that a link is saturated.
-	// Jitter alone lets a part pass quickly now and then.
-	slowParts = 7
 )
 
 // pace is what a term has shown about the link to a follower. It is guarded by followers.mu.
@@ -64,12 +55,6 @@ type pace struct {
 	unconfirmed *part // nil if there is no such part
 
 	narrowAt time.Time // when a part last failed or delayed a heartbeat; outlasts the term
-
-	idleTook time.Duration // the duration of the latest heartbeat that waited behind no part
-	jitterAt time.Time     // when a heartbeat last showed heavy jitter
-
-	saturatedAt time.Time // when the parts last filled a link with jitter; outlasts the term
-	slowInARow  int       // see slowParts
 
 	heartbeatAt time.Time     // when the heartbeat in flight was sent, or zero
 	isConnected bool          // the previous heartbeat has succeeded, so the next heartbeat need not dial
@@ -91,64 +76,31 @@ func (p *pace) begin(size int) *part {
 	return p.unconfirmed
 }
 
-// allowance returns how long a part should occupy the link, and by how much it may delay a heartbeat.
-//
-// A part normally gets a third of the heartbeat timeout, so that the link's rate can fall without
-// causing an election. That is longer than the pause between two heartbeats, so the pause alone never
-// keeps the limit from growing. On an unsaturated link with jitter, both durations are nearly all that
-// the timeout leaves after a round trip and the pause.
-func (p *pace) allowance(heartbeatTimeout time.Duration) (target, margin time.Duration) {
-	target, margin = heartbeatTimeout/3, heartbeatTimeout/9
-	if !p.hasJitter() || time.Since(p.saturatedAt) < narrowFor {
-		return target, margin
-	}
-	spare := heartbeatTimeout*4/5 - p.roundTrip
-	return max(target, spare*4/5), max(margin, spare*9/10)
-}
-
-// confirm records that a part, which may be nil, has left the queue, and chooses the next limit. Only a
-// late heartbeat lowers the limit, because a request also waits for the follower's disk.
+// confirm records that a part, which may be nil, has left the queue. It chooses the limit so that a
+// part occupies the link for a third of the heartbeat timeout. That is longer than the pause between
+// two heartbeats, so the pause alone never keeps the limit from growing. Only a late heartbeat lowers
+// the limit, because a request also waits for the follower's disk.
 func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	if sent == nil || sent != p.unconfirmed {
 		return
 	}
 	p.unconfirmed = nil
 	close(sent.confirmed)
-	target, margin := p.allowance(heartbeatTimeout)
+	target := heartbeatTimeout / 3
 	took := max(time.Since(sent.sentAt)-p.roundTrip, target/partGrowth)
 	fits := int(float64(sent.size) * target.Seconds() / took.Seconds())
-	isLate, isDelayed := p.isHeartbeatLate(margin), p.isHeartbeatLate(heartbeatTimeout/9)
+	isLate := p.isHeartbeatLate(target / 3)
 	isHeldBack := isLate && sent.size >= p.limit
 	if isHeldBack && p.measuring == nil && time.Since(p.measuredAt) > 4*heartbeatTimeout {
 		p.measuring = make(chan struct{})
 	}
-	if isDelayed && took > heartbeatTimeout/3 {
+	if isLate && took > target {
 		p.narrowAt = time.Now()
 	}
-	if p.hasJitter() && took > target*9/10 {
-		p.slowInARow++
-	} else {
-		p.slowInARow = 0
-	}
-	isTooLarge := isLate && took > target
-	isSaturated := isTooLarge || p.slowInARow >= slowParts
-	if p.hasJitter() && isSaturated { // Until jitter is recognized, it looks like saturation.
-		p.saturatedAt = time.Now()
-	}
-	if isTooLarge || fits > p.limit {
+	if fits > p.limit || isLate && took > target {
 		p.limit = max(fits, minPartBytes)
 	}
 }
-
-// noteJitter records jitter if a heartbeat was much faster than the latest heartbeat on the idle link.
-// Neither a part nor a longer path explains that. A delay of a whole timeout is an outage, not jitter.
-func (p *pace) noteJitter(took, heartbeatTimeout time.Duration) {
-	if p.idleTook < heartbeatTimeout && p.idleTook-took > heartbeatTimeout/5 {
-		p.jitterAt = time.Now()
-	}
-}
-
-func (p *pace) hasJitter() bool { return time.Since(p.jitterAt) < narrowFor }
 
 // endMeasuring lets the next part begin, and postpones the next measurement.
 func (p *pace) endMeasuring() {
@@ -170,37 +122,16 @@ func (p *pace) restartLimit() int { return min(cmp.Or(p.limit, firstPartBytes), 
 // nextTerm returns the pace with which a later term begins. A part that is still unconfirmed may have
 // ended the earlier term, so the next attempt is smaller.
 func (p *pace) nextTerm() pace {
-	next := pace{limit: p.restartLimit(), narrowAt: p.narrowAt, saturatedAt: p.saturatedAt, roundTrip: p.roundTrip}
+	limit, narrowAt := p.restartLimit(), p.narrowAt
 	if p.unconfirmed != nil {
-		next.limit = max(next.limit/partGrowth, minPartBytes)
-		next.narrowAt, next.saturatedAt = time.Now(), time.Now()
+		limit, narrowAt = max(limit/partGrowth, minPartBytes), time.Now()
 	}
-	return next
+	return pace{limit: limit, narrowAt: narrowAt, roundTrip: p.roundTrip}
 }
 
 // changePace changes the pace of a follower in a term, and returns the result.
 func (s *Shim) changePace(id raft.ServerID, term uint64, change func(*pace)) pace {
-	return s.followers.update(id, term, func(f *follower) {
-		change(&f.pace)
-		if f.pace.isCatchingUp() && s.followers.isAnotherCatchingUpLocked(id, term) {
-			f.pace.saturatedAt = time.Now()
-		}
-	}).pace
-}
-
-// isCatchingUp reports whether a follower that responds is being sent a part of the full size.
-func (p *pace) isCatchingUp() bool {
-	return p.isConnected && p.unconfirmed != nil && p.unconfirmed.size >= p.limit
-}
-
-// isAnotherCatchingUpLocked reports whether a follower other than id is catching up in a term.
-func (fs *followers) isAnotherCatchingUpLocked(id raft.ServerID, term uint64) bool {
-	for otherID, other := range fs.all {
-		if otherID != id && other.term == term && other.pace.isCatchingUp() {
-			return true
-		}
-	}
-	return false
+	return s.followers.update(id, term, func(f *follower) { change(&f.pace) }).pace
 }
 
 // nextLimit waits while the round trip is being measured, and returns the size of the next part.
@@ -240,14 +171,11 @@ func (s *Shim) sendHeartbeat(id raft.ServerID, term uint64, send func() error) e
 	err := send()
 	s.changePace(id, term, func(p *pace) {
 		took, wasIdle := time.Since(before.heartbeatAt), before.unconfirmed == nil && !before.isSending
-		if err == nil {
-			p.noteJitter(took, s.heartbeatTimeout)
-		}
 		switch {
 		case err != nil:
 			p.limit = p.restartLimit()
 		case wasIdle && before.isConnected:
-			p.roundTrip, p.idleTook = took, took
+			p.roundTrip = took
 			p.endMeasuring()
 		default:
 			p.roundTrip = min(p.roundTrip, took)
