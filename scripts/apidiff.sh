@@ -2,7 +2,7 @@
 # Fails if an importable Go package has changed incompatibly since a released commit.
 # scripts/apidiff-known.txt lists the reports that are accepted.
 #
-#   scripts/apidiff.sh [COMMIT...]    the default is every released commit
+#   scripts/apidiff.sh [COMMIT...]    the default is every commit in scripts/releases.txt
 #
 # The commits are read from the git history. If a commit is missing, as in a shallow clone, the
 # script says so and skips it. If the variable CI is set, a missing commit is an error.
@@ -11,7 +11,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # The version is pinned here and not in go.mod, so that users of the module never download the tool.
 tool=golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
-(($#)) || set -- e4756f96 ff365442 0e9b3058 096eb61 1e8649c
+# shellcheck disable=SC2046 # each commit is one word
+(($#)) || set -- $(<scripts/releases.txt)
 
 work=$(mktemp -d)
 trap 'rm -rf -- "$work"' EXIT
@@ -28,7 +29,7 @@ apidiff() {
 
 # compare OLD NEW: prints the incompatible changes between two directories that contain a module.
 compare() {
-  local old=$1 new=$2 module commands directory
+  local old=$1 new=$2 module commands directory current
   module=$(go -C "$old" list -m)
 
   # apidiff ignores internal packages, but not main packages, which nobody can import either.
@@ -39,8 +40,9 @@ compare() {
   [[ $(find "$old" -name '*.go' -not -name '*_test.go') ]] || return 0
 
   (cd "$old" && apidiff -m -w "$work/old.api" "$module") || exit
-  (cd "$new" && apidiff -m -w "$work/new.api" "$module") || exit
-  apidiff -m -incompatible "$work/old.api" "$work/new.api" |
+  current=$work/${module//\//-}.api # exported only once for all releases
+  [[ -f $current ]] || (cd "$new" && apidiff -m -w "$current" "$module") || exit
+  apidiff -m -incompatible "$work/old.api" "$current" |
     sed -n -e "s|^- \./|$module/|p" -e 's|^- package ||p' -e "s|^- |$module.|p"
 }
 

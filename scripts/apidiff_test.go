@@ -76,6 +76,7 @@ func TestAPIDiff_FailsOnlyOnIncompatibleChanges(t *testing.T) {
 func TestAPIDiff_WithoutHistory_FailsOnlyInCI(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, "scripts/apidiff.sh")
-	r.run(t, "scripts/apidiff.sh").expect(t, 0, "NOT CHECKED", "e4756f96", "ff365442", "0e9b3058", "096eb61", "1e8649c", "git fetch --unshallow")
+	r.write(t, "scripts/releases.txt", "2222222\n1111111\n")
+	r.run(t, "scripts/apidiff.sh").expect(t, 0, "NOT CHECKED", "2222222", "1111111", "git fetch --unshallow")
 	r.run(t, "env", "CI=true", "scripts/apidiff.sh").expect(t, 1, "NOT CHECKED")
 }

@@ -19,17 +19,8 @@ import (
 
 var upgrade = flag.Bool("upgrade", false, "run the rolling upgrade from each released commit")
 
-// releases are the commits from which a cluster can be upgraded node by node.
-var releases = []struct {
-	commit   string
-	hasSlots bool
-}{
-	{commit: "1e8649c"},
-	{commit: "096eb61"},
-	{commit: "0e9b3058"},
-	{commit: "ff365442", hasSlots: true},
-	{commit: "e4756f96", hasSlots: true},
-}
+// firstWithSlots is the oldest release that supports slots.
+const firstWithSlots = "ff365442"
 
 // releasesVariable has the absolute path of a directory with prebuilt binaries, called leasehold-COMMIT.
 const releasesVariable = "LEASEHOLD_RELEASES"
@@ -55,14 +46,19 @@ func TestUpgrade_NodeByNode_LosesNothing(t *testing.T) {
 	if !*upgrade {
 		t.Skip("needs -upgrade, because it builds the released commits and takes most of a minute")
 	}
+	list, err := os.ReadFile("../scripts/releases.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	releases := strings.Fields(string(list))
 	current := buildProgram(t, "..")
-	for _, release := range releases {
-		t.Run(release.commit, func(t *testing.T) {
-			released := releasedProgram(t, release.commit)
+	for i, commit := range releases {
+		t.Run(commit, func(t *testing.T) {
+			released := releasedProgram(t, commit)
 			c := startUpgradeCluster(t, released)
 			t.Parallel()
 			c.load = startLoad(t, c.Members.Addresses())
-			if release.hasSlots {
+			if slices.Contains(releases[i:], firstWithSlots) { // the list begins with the newest release
 				c.load.startSlots()
 			}
 			c.awaitProgress()
