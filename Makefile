@@ -3,7 +3,7 @@
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 SEEDS ?= 2000
 PORT = 8200
-LAST_RELEASE := e4756f96 ff365442
+LAST_RELEASE = $(shell head -n 3 scripts/releases.txt)
 SOLUTIONS := examples/exercises/solutions
 
 # Some tools drop the permission to execute when they unpack a ZIP file.
@@ -26,25 +26,12 @@ check: RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env 
 # project's tools. `make check` tests all packages.
 NOT_QUICK = ./bench ./cli/internal/... ./client/internal/... ./scripts/... ./torture/...
 
-# The tests of these packages, like the tests of the examples, mostly wait for processes that they
-# have started. Two groups of tests therefore run at a time, so that the processors stay busy.
+# The tests of these packages mostly wait for processes that they have started.
 WAITING = ./cli ./scripts ./torture ./cli/internal/conformance
-
-# This command lists the tests that -short shortens or skips.
-SHORTENED = scripts/tests.sh shortened
-
-# `make check` hunts these mutants, which are caught quickly.
-QUICK_MUTANTS = M4 M5 M8 M11 M13 M16
-
-BROWSER_TESTS = $$(grep -oh '^func Test[A-Za-z0-9_]*' web/browser/*_test.go | cut -c 6- | grep -vx TestMain)
-
-# $(call sample,SUITE,N,WORDS,SEPARATOR) joins the words, or every Nth word if the suite is sampled.
-sample = "$$(printf '%s\n' $(3) | scripts/tests.sh sample $(2) $(1) | paste -s -d '$(4)' -)"
-comma := ,
 
 .PHONY: help build dist playground dist/playground cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
 	test test-all test-packages test-processes test-examples \
-	check check-shortened check-seeded check-mutants check-others check-upgrade check-clients check-conformance check-readmes \
+	check check-computing check-waiting check-shortened check-seeded check-mutants check-others check-upgrade check-clients check-conformance check-readmes \
 	clients solutions apidiff kube-elector sim swarm mutants torture fuzz
 
 help: ## list these targets
@@ -111,10 +98,7 @@ test: ## run the quick tests (about 3 minutes)
 	else code=$$?; echo 'FAIL: the quick tests failed. The details are above.'; exit $$code; fi
 
 # This target tests every package in short mode.
-test-all:
-	@$(MAKE) --no-print-directory -k -j 2 test-packages test-processes test-examples
-	@ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || command -v postgres >/dev/null || \
-	echo 'PostgreSQL is not installed, so fence/sqlfence was tested only with SQLite.'
+test-all: test-packages test-processes test-examples
 
 # By default, the race detector makes every process sleep for a second before it exits.
 test test-packages test-processes test-examples: export GORACE += atexit_sleep_ms=0
@@ -122,9 +106,11 @@ test test-packages test-processes test-examples: export GORACE += atexit_sleep_m
 # Collecting garbage less often saves a quarter of the work and costs a few hundred MB.
 test test-packages check-shortened: export GOGC ?= 800
 
-# Nearly all of these tests use virtual time, so they can yield the processors to the other groups.
+# Without a seed, the property tests would try other cases in each run.
+test test-packages check-shortened: export RAPID_SEED ?= 1
+
 test-packages:
-	nice -n 5 scripts/tests.sh except '$(WAITING)' -short $(RACE) -timeout 20m
+	scripts/tests.sh except '$(WAITING)' -short $(RACE) -timeout 20m
 
 # The race detector makes starting a process expensive, so more than four tests in parallel would
 # starve their nodes.
@@ -133,16 +119,16 @@ test-processes:
 
 test-examples:
 	go -C examples test -short $(RACE) -p 3 -timeout 20m ./...
+	@ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || command -v postgres >/dev/null || \
+	echo 'PostgreSQL is not installed, so fence/sqlfence was tested only with SQLite.'
 
-# Every step runs even if an earlier one failed. The tests of the last two steps measure real time,
-# so they do not run beside the steps that keep the processors busy.
 check: build ## run all tests in full, and the compatibility checks
-	@code=0; \
-	$(MAKE) --no-print-directory -k timed-test-all RACE=$(RACE) || code=1; \
-	$(MAKE) --no-print-directory -k -j 2 RACE=$(RACE) timed-check-shortened timed-check-others timed-check-seeded timed-check-mutants timed-apidiff timed-kube-elector || code=1; \
-	$(MAKE) --no-print-directory -k -j 2 timed-solutions timed-check-upgrade timed-check-clients || code=1; \
-	$(MAKE) --no-print-directory -k timed-check-conformance || code=1; \
-	exit $$code
+	@$(MAKE) --no-print-directory -k RACE=$(RACE) check-computing check-waiting
+
+# The first group keeps the processors busy, and the second mostly waits in real time.
+check-computing: $(addprefix timed-,check-shortened test-packages check-seeded check-mutants apidiff kube-elector)
+check-waiting: $(addprefix timed-,solutions check-conformance check-clients check-readmes check-upgrade \
+	test-examples test-processes check-others)
 
 # timed-TARGET makes TARGET and prints how long that took.
 timed-%:
@@ -152,7 +138,7 @@ timed-%:
 # The race detector would make all these tests too slow, so it runs only the tests of concurrent code
 # that short mode hardly exercises.
 check-shortened:
-	$(SHORTENED) | grep -Ev '^Test(Mutants_AreCaught|Search|Sim) ' | scripts/tests.sh only -timeout 20m
+	scripts/tests.sh shortened | grep -Ev '^Test(Mutants_AreCaught|Search|Sim) ' | scripts/tests.sh only -timeout 20m
 	$(if $(RACE),go test $(RACE) -timeout 20m ./cluster ./httpapi -run '^Test(Lives|Overload|CatchUp)_|NoticesDisconnect')
 
 # The search and the simulation are seeded here, so that a failure can be repeated exactly.
@@ -160,7 +146,7 @@ check-seeded:
 	go run ./internal/replay/gotest ./torture/internal/swarm ./torture/sim -run '^Test(Search|Sim)$$' -timeout 20m
 
 check-mutants:
-	go test -timeout 20m ./torture/mutants -run AreCaught -hunt $(call sample,mutant-hunts,$(words $(QUICK_MUTANTS)),$(QUICK_MUTANTS),$(comma))
+	go test -timeout 20m ./torture/mutants -run AreCaught
 
 # For the browser tests, -v shows which of them were skipped.
 check-others:
@@ -168,7 +154,7 @@ check-others:
 	go test -timeout 20m ./httpapi -tls
 	go -C bench/peers test .
 	scripts/web.sh test
-	go -C web/browser test -count=1 -timeout 30m -v . -run '^(TestPlayground_KeepsALeaseThroughCrashes|'$(call sample,browser,4,$(BROWSER_TESTS),|)')$$'
+	go -C web/browser test -count=1 -timeout 30m -v .
 
 check-upgrade:
 	go test -count=1 -run TestUpgrade ./torture -upgrade

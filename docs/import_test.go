@@ -8,8 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"leasehold/internal/sample"
 )
 
 // The commands in "Install and import" of docs/use/go-client.md work. A local directory stands in for the git
@@ -18,7 +16,6 @@ func TestClientPage_InstallAndImport(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program twice")
 	}
-	sample.OneIn(t, "go-install", 4, 0)
 	page, err := os.ReadFile("use/go-client.md")
 	if err != nil {
 		t.Fatal(err)

@@ -65,9 +65,9 @@ else
 fi
 
 if command -v actionlint >/dev/null; then
-  check actionlint . actionlint .github/workflows/ci.yml
+  check actionlint . actionlint .github/workflows/*.yml
 else
-  echo 'lint: actionlint is not installed, so the GitHub Actions workflow is not checked'
+  echo 'lint: actionlint is not installed, so the GitHub Actions workflows are not checked'
 fi
 
 interpreter=${PYTHON:-python3}

@@ -1,8 +1,6 @@
 package scripts_test
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -36,19 +34,6 @@ func TestTestSelection_RunsOnlyTheSelectedTests(t *testing.T) {
 	r.run(t, "scripts/tests.sh", "except", "./b").expect(t, 1, "FAIL: TestSlowNot")
 }
 
-func TestSample_CopiesEveryNthLine(t *testing.T) {
-	t.Parallel()
-	for number, want := range map[string]string{"": "0\n1\n2\n3\n4\n", "9": "0\n3\n", "10": "2\n", "11": "1\n4\n"} {
-		s := shell{env: []string{"LEASEHOLD_SAMPLE=" + number, "LEASEHOLD_FULL=other suite-2"}}
-		if got := s.run(t, "bash", "-c", "seq 0 4 | ./tests.sh sample 3 suite"); got != (result{text: want}) {
-			t.Errorf("sample %q is %+v, want %q", number, got, want)
-		}
-	}
-	full := shell{env: []string{"LEASEHOLD_SAMPLE=9", "LEASEHOLD_FULL=other suite"}}
-	full.run(t, "bash", "-c", "seq 0 4 | ./tests.sh sample 3 suite").expect(t, 0, "0\n1\n2\n3\n4\n")
-	shell{env: []string{"LEASEHOLD_SAMPLE=all"}}.run(t, "./tests.sh", "sample", "3").expect(t, 2, "must be a number")
-}
-
 func TestMakeTest_PrintsOneLinePerPackageAndTheResult(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, "Makefile", "scripts/tests.sh")
@@ -66,62 +51,4 @@ func TestMakeTest_PrintsOneLinePerPackageAndTheResult(t *testing.T) {
 	}
 	failed := r.run(t, "make", "--no-print-directory", "test", "NOT_QUICK=./quick")
 	failed.expect(t, 2, "FAIL: TestFails", "\nFAIL: the quick tests failed")
-}
-
-func TestChanged_ListsTheSuitesWhoseCodeDiffersFromTheBase(t *testing.T) {
-	t.Parallel()
-	const commit = "git add . && git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm change"
-	const twoCommits = "echo 2 >a/code && " + commit + " && echo 2 >b/code && " + commit
-	for _, tc := range []struct{ name, commands, want string }{
-		{"on main, the base is the previous commit", twoCommits, "two"},
-		{"on a branch, the base is where it left main", "git checkout -qb work && " + twoCommits, "one two"},
-		{"unpushed commits count", "git update-ref refs/remotes/origin/main HEAD && " + twoCommits, "one two"},
-		{"the variable overrides the base", "git checkout -qb work && " + twoCommits + " && export LEASEHOLD_BASE=HEAD", ""},
-		{"an uncommitted edit counts", "echo 2 >a/code && export LEASEHOLD_BASE=HEAD", "one"},
-		{"an untracked file counts", "touch b/new && export LEASEHOLD_BASE=HEAD", "two"},
-		{"a file that was moved away counts", "git mv a/code code && " + commit, "one"},
-		{"other and excluded files do not count", "touch other a/code_test && " + commit, ""},
-		{"without a previous commit, all suites run", "true", "one two"},
-		{"with an invalid base, all suites run", twoCommits + " && export LEASEHOLD_BASE=nonsense", "one two"},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			r := newRepository(t, "scripts/tests.sh")
-			r.env = append(r.env, "LEASEHOLD_BASE=")
-			r.write(t, ".ci/suites", "# a comment\n\none  a :!*_test\ntwo  b\n")
-			r.write(t, "a/code", "1")
-			r.write(t, "b/code", "1")
-			r.run(t, "bash", "-c", "git symbolic-ref HEAD refs/heads/main && "+commit).expect(t, 0)
-
-			listed := r.run(t, "bash", "-c", tc.commands+" && scripts/tests.sh changed")
-			listed.expect(t, 0)
-			var suites []string
-			for line := range strings.Lines(listed.text) {
-				suite, _, _ := strings.Cut(line, " runs in full, because ")
-				suites = append(suites, suite)
-			}
-			if got := strings.Join(suites, " "); got != tc.want {
-				t.Errorf("the suites %q run in full, want %q:\n%s", got, tc.want, listed.text)
-			}
-		})
-	}
-}
-
-// If code moves and .ci/suites keeps the old path, changes to that code would go unnoticed.
-func TestSuites_CoverPathsThatExist(t *testing.T) {
-	table, err := os.ReadFile("../.ci/suites")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(table)) {
-		row := strings.Fields(line)
-		if len(row) == 0 || row[0] == "#" {
-			continue
-		}
-		for _, path := range row[1:] {
-			found, _ := filepath.Glob("../" + strings.TrimPrefix(path, ":(glob)"))
-			if len(found) == 0 && !strings.HasPrefix(path, ":!") {
-				t.Errorf("the suite %s lists %s, which matches no file", row[0], path)
-			}
-		}
-	}
 }

@@ -1,15 +1,12 @@
 #!/usr/bin/env bash
-# Selects tests for the Makefile. The flags are passed to `go test`.
+# Selects tests. The flags are passed to `go test`.
 #
 #   scripts/tests.sh except 'PACKAGE...' [FLAG...]    test all other packages that have tests
 #   scripts/tests.sh shortened                        list the tests that -short shortens or skips
 #   scripts/tests.sh only [FLAG...]                   run the tests listed on standard input
-#   scripts/tests.sh sample N [SUITE]                 copy every Nth line of standard input
-#   scripts/tests.sh changed                          list the suites whose code has changed, and why
+#   scripts/tests.sh repeat COUNT [PACKAGE...]        repeat the tests that use virtual time
 #
-# A list has one line for each test, with its name and its file. The number in LEASEHOLD_SAMPLE
-# chooses the lines of a sample, as in internal/sample. All lines are copied if that variable is
-# empty, or if LEASEHOLD_FULL names the suite.
+# A list has one line for each test, with its name and its file.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -19,21 +16,6 @@ go_test() {
   local packages=$1
   shift
   exec go test "$@" $packages
-}
-
-# base prints the commit that the change started from: LEASEHOLD_BASE, or else the commit where HEAD
-# left main, or else the previous commit.
-base() {
-  local branch commit
-  if [[ -z ${LEASEHOLD_BASE:-} ]]; then
-    for branch in main origin/main; do
-      commit=$(git merge-base HEAD "$branch") || continue
-      [[ $commit != "$(git rev-parse HEAD)" ]] || continue
-      git rev-parse --short "$commit"
-      return
-    done
-  fi
-  git rev-parse --short --verify "${LEASEHOLD_BASE:-HEAD^}^{commit}"
 }
 
 case ${1:-} in
@@ -62,26 +44,26 @@ only)
   packages=$(cut -d ' ' -f 2 <<<"$list" | xargs -n 1 dirname | sort -u)
   go_test "$packages" "${@:2}" -run "^($names)\$"
   ;;
-sample)
-  number=${LEASEHOLD_SAMPLE:-}
-  [[ $number =~ ^[0-9]{0,9}$ ]] || { echo "tests.sh: LEASEHOLD_SAMPLE must be a number of at most nine digits" >&2 && exit 2; }
-  [[ -z ${3:-} || " ${LEASEHOLD_FULL:-} " != *" $3 "* ]] || number=''
-  awk -v n="${2:?N is missing}" -v number="$number" 'number == "" || (number + NR - 1) % n == 0'
-  ;;
-changed)
-  commit=$(base 2>/dev/null) || commit=''
-  grep '^[a-z]' .ci/suites | while read -ra row; do
-    suite=${row[0]} paths=("${row[@]:1}")
-    if [[ -z $commit ]]; then
-      echo "$suite runs in full, because the base commit is unknown. Set LEASEHOLD_BASE to a commit."
-      continue
-    fi
-    files=$(git diff --name-only "$commit" -- "${paths[@]}" && git ls-files --others --exclude-standard -- "${paths[@]}")
-    [[ -z $files ]] || echo "$suite runs in full, because ${files%%$'\n'*} has changed since $commit."
+repeat)
+  # Goroutines that wake at the same virtual instant run in a random order, so such a test can fail
+  # once in a thousand runs. Whole packages are repeated, because many tests enter their bubble through
+  # a helper. Package cli is left out, because nearly all of its tests start processes.
+  count=${2:?COUNT is missing}
+  packages=${*:3}
+  [[ $packages ]] || packages=$(go list -buildvcs=false -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... |
+    awk '/testing\/synctest/ && $1 != "leasehold/cli" { print $1 }')
+  failed=0
+  for package in $packages; do
+    command="go test -trimpath -short -timeout 0 -count $count $package"
+    output=$(GOGC=800 $command 2>&1) && echo "$output" && continue
+    failed=1
+    tests=$(sed -n 's/^--- FAIL: \([^ ]*\).*/\1/p' <<<"$output" | sort -u | paste -s -d '|' -)
+    printf "%s\nTo repeat this: %s -run '^(%s)\$'\n" "$output" "$command" "${tests:-.*}"
   done
+  exit "$failed"
   ;;
 *)
-  echo "usage: scripts/tests.sh except 'PACKAGE...' [FLAG...] | shortened | only [FLAG...] | sample N [SUITE] | changed" >&2
+  echo "usage: scripts/tests.sh except 'PACKAGE...' [FLAG...] | shortened | only [FLAG...] | repeat COUNT [PACKAGE...]" >&2
   exit 2
   ;;
 esac

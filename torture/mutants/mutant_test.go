@@ -11,8 +11,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"leasehold/internal/sample"
 )
 
 var (
@@ -38,7 +36,7 @@ func TestMutants_ApplyAndCompile(t *testing.T) {
 	if len(all) < 16 {
 		t.Fatalf("there are %d mutants, want 16 or more", len(all))
 	}
-	for i, m := range all {
+	for _, m := range all {
 		t.Run(m.ID, func(t *testing.T) {
 			overlay, err := m.Overlay(root(t), t.TempDir())
 			if err != nil {
@@ -47,7 +45,6 @@ func TestMutants_ApplyAndCompile(t *testing.T) {
 			if testing.Short() {
 				return
 			}
-			sample.OneIn(t, "mutant-builds", 16, i)
 			build := exec.CommandContext(t.Context(), "go", "build", "-overlay", overlay)
 			for _, e := range m.Edits {
 				build.Args = append(build.Args, "./"+path.Dir(e.File))

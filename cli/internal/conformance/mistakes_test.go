@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"leasehold/internal/sample"
 	"leasehold/torture/mutants"
 )
 
@@ -119,7 +118,7 @@ func TestWrongClients_FailWithAnExplanationOfTheirMistake(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, m := range mistakes {
+	for _, m := range mistakes {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			edit := mutants.Edit{File: "client/" + m.file, Before: m.before, After: m.after}
@@ -130,7 +129,6 @@ func TestWrongClients_FailWithAnExplanationOfTheirMistake(t *testing.T) {
 			if !*full {
 				return // without -full, check only that the edit still applies
 			}
-			sample.OneIn(t, "wrong-clients", 8, i)
 			driver := built(t, func() (string, error) { return build(m.scenario, "./client/internal/driver", "-overlay", overlay) })
 			if r := runScenario(t, scenario(t, m.scenario), driver); !strings.Contains(r.Failure, m.explanation) {
 				t.Errorf("want a failure with %q, got:\n%s", m.explanation, explain(r))

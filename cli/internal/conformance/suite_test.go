@@ -14,8 +14,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"leasehold/internal/sample"
 )
 
 // scripts/clients.sh sets these flags. The full tests run dozens of processes against real TTLs, so
@@ -113,12 +111,9 @@ func TestClients_PassEveryScenario(t *testing.T) {
 	if !*full {
 		scenarios = []Scenario{scenario(t, "refusals"), scenario(t, "lost-acquire-response"), scenario(t, "cancel-race"), scenario(t, "observe")}
 	}
-	drivers := allDrivers(t)
-	for i, driver := range drivers {
-		language, _, _ := strings.Cut(filepath.Base(driver), "-") // python-asyncio counts as python
-		for j, s := range scenarios {
+	for _, driver := range allDrivers(t) {
+		for _, s := range scenarios {
 			t.Run(filepath.Base(driver)+"/"+s.Name, func(t *testing.T) {
-				sample.OneIn(t, language+"-driver", len(drivers), i+j) // a sample runs each scenario with one driver
 				t.Parallel()
 				if r := runScenario(t, s, driver); r.Failure != "" || r.Skipped != "" {
 					t.Error(r.Skipped + explain(r))

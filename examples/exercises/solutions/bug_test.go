@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"leasehold/internal/sample"
 	"leasehold/torture/mutants"
 )
 
@@ -73,7 +72,7 @@ func TestPlantedBugs(t *testing.T) {
 	if len(rows) < 6 || len(wrongFixes) < 3 {
 		t.Fatalf("found %d bugs and %d wrong fixes", len(rows), len(wrongFixes))
 	}
-	for i, bug := range rows {
+	for _, bug := range rows {
 		seed, file, rule := bug[1], bug[2], bug[3]
 		t.Run("seed="+seed, func(t *testing.T) {
 			for _, wrong := range wrongFixes {
@@ -81,7 +80,7 @@ func TestPlantedBugs(t *testing.T) {
 					checkEditsOutside(t, file, wrong)
 				}
 			}
-			sample.OneIn(t, "exercise-4", len(rows), i)
+			skipIfShort(t)
 			t.Parallel()
 			repository := newRepository(t)
 			for range *runs {
@@ -107,7 +106,7 @@ func TestPlantedBugs(t *testing.T) {
 }
 
 // checkEditsOutside requires that a wrong fix still applies to the files that have no bug. It needs no
-// working copy, so it runs whatever the sample is.
+// working copy, so it also runs in short mode.
 func checkEditsOutside(t *testing.T, buggy, wrong string) {
 	t.Helper()
 	for _, edit := range readWrongSolution(t, wrong).edits {

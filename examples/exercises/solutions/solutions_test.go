@@ -19,7 +19,6 @@ import (
 	"testing"
 	"time"
 
-	"leasehold/internal/sample"
 	"leasehold/torture/mutants"
 )
 
@@ -125,7 +124,7 @@ func solution(t *testing.T, dir string) string {
 
 // each runs a test for the paths that match the patterns, in parallel. The name of a path begins with
 // the number of its exercise. Exercise 4 has no skeleton, and has tests of its own.
-func each(t *testing.T, times int, test func(t *testing.T, index int, number, path string), patterns ...string) {
+func each(t *testing.T, times int, test func(t *testing.T, number, path string), patterns ...string) {
 	t.Helper()
 	t.Parallel()
 	var paths []string
@@ -136,18 +135,18 @@ func each(t *testing.T, times int, test func(t *testing.T, index int, number, pa
 		}
 		paths = append(paths, found...)
 	}
-	for i, path := range paths {
+	for _, path := range paths {
 		for range times {
 			t.Run(strings.ReplaceAll(path, "/", ","), func(t *testing.T) {
 				t.Parallel()
-				test(t, i, path[:1], path)
+				test(t, path[:1], path)
 			})
 		}
 	}
 }
 
 func TestSkeletons(t *testing.T) {
-	each(t, 1, func(t *testing.T, _ int, number, dir string) {
+	each(t, 1, func(t *testing.T, number, dir string) {
 		if r := check(t, number, filepath.Join("..", dir)); r.Passed != 0 || r.FailedStage == "" {
 			t.Errorf("the skeleton must start, and fail the first stage")
 		} else if r.Failure.Hint != "" || strings.Contains(r.text, "Hint:") {
@@ -157,7 +156,7 @@ func TestSkeletons(t *testing.T) {
 }
 
 func TestReferences(t *testing.T) {
-	each(t, *runs, func(t *testing.T, _ int, number, dir string) {
+	each(t, *runs, func(t *testing.T, number, dir string) {
 		if r := check(t, number, solution(t, dir)); r.Failure != nil || r.Passed != r.Stages {
 			t.Errorf("the reference solution failed")
 		}
@@ -220,6 +219,15 @@ func applyEdits(t *testing.T, dir string, edits []mutants.Edit) {
 	}
 }
 
+// skipIfShort ends a test that has applied its edits. Short mode therefore notices edits that no
+// longer apply, without spending minutes on their checks.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("the edits apply; make solutions also runs the check")
+	}
+}
+
 // expect requires that a check with --hint has explained the mistake of the wrong solution.
 func (w wrongSolution) expect(t *testing.T, r result) {
 	t.Helper()
@@ -257,18 +265,15 @@ func TestEveryRuleIsBrokenByAWrongSolution(t *testing.T) {
 	}
 }
 
+// Only the stage that must fail runs, because TestReferences already runs the earlier stages.
 func TestWrongSolutions(t *testing.T) {
-	each(t, *runs, func(t *testing.T, index int, number, file string) {
+	each(t, *runs, func(t *testing.T, number, file string) {
 		w := readWrongSolution(t, file)
 		name, _, _ := strings.Cut(file, "/")
 		language, _, _ := strings.Cut(w.edits[0].File, "/")
 		work := solution(t, filepath.Join(name, language))
 		applyEdits(t, filepath.Dir(work), w.edits)
-		if number == "5" { // its stages are independent and short
-			w.expect(t, check(t, "--stage", w.stage, number, work))
-			return
-		}
-		sample.OneIn(t, "exercise-"+number, 16, index) // only now, so that every run checks that the edits still apply
-		w.expect(t, check(t, "--hint", number, work))
+		skipIfShort(t)
+		w.expect(t, check(t, "--hint", "--stage", w.stage, number, work))
 	}, "wrong/*.txt")
 }
