@@ -122,10 +122,10 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version: '1.26', check-latest: true}
       - run: make dist/playground
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with: {path: dist/playground}
       - id: publish
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5
 
   release:
     if: github.ref_type == 'tag'

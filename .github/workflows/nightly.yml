@@ -1,0 +1,51 @@
+# Looks for bugs that the fixed tests of .ci/run cannot find. Each failure prints the command that repeats it.
+name: Nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  full:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      # The compatibility checks build the releases from the git history.
+      - uses: actions/checkout@v5
+        with: {fetch-depth: 0, persist-credentials: false}
+      - uses: actions/setup-go@v6
+        with: {go-version: '1.26', check-latest: true}
+      - uses: mamba-org/setup-micromamba@v3
+      # The script installs packages, so it needs root.
+      - run: sudo --preserve-env=CI env "PATH=$PATH" .ci/run --full
+
+  search:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with: {go-version: '1.26', check-latest: true}
+      # Each date has 10,000 seeds of its own. A seed repeats only with the same version of Go.
+      - name: Choose the first seed
+        run: go version && echo "SEED=$(date -u +%Y%m%d)0000" | tee -a "$GITHUB_ENV"
+      - run: make swarm SEEDS=5000 ARGS="-seed $SEED"
+      - if: ${{ !cancelled() }}
+        run: go run ./internal/replay/gotest ./torture/sim -run 'TestSim$' -v -timeout 0 -seed "$SEED" -seeds 200
+
+  repeat:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with: {go-version: '1.26', check-latest: true}
+      - run: scripts/tests.sh repeat 50
