@@ -279,6 +279,15 @@ func TestConn_Close_FreesReaderAndWriter(t *testing.T) {
 	}
 }
 
+// Raft logs this error, so it must be the single error that a plain connection returns.
+func TestConn_SetDeadline_ReportsAClosedConnectionOnce(t *testing.T) {
+	c := openLab(t, nil).near
+	c.Close()
+	if err := c.SetDeadline(time.Time{}); !errors.Is(err, net.ErrClosed) || strings.Count(err.Error(), net.ErrClosed.Error()) != 1 {
+		t.Errorf("SetDeadline after Close returned %q, want %q once", err, net.ErrClosed)
+	}
+}
+
 // Closing a transport during a cut leaks no goroutine, and does not wait for the cut to end.
 func TestConn_TransportCloses_DuringCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
