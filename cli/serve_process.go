@@ -113,7 +113,8 @@ func (l quotingLogger) ResetNamed(name string) hclog.Logger {
 }
 
 // quoteValues returns a copy of the keys and values in which each value with a backslash is marked
-// to be written as a Go string literal.
+// to be written as a Go string literal. So is an error with a line break, such as a joined error,
+// which hclog would spread over lines without a timestamp. A stack trace keeps its lines.
 func quoteValues(args []any) []any {
 	args = slices.Clone(args)
 	for i := 1; i < len(args); i += 2 {
@@ -121,7 +122,8 @@ func quoteValues(args []any) []any {
 		if format, ok := args[i].(hclog.Format); ok {
 			text = fmt.Sprintf(fmt.Sprint(format[0]), format[1:]...)
 		}
-		if strings.Contains(text, `\`) {
+		_, isError := args[i].(error)
+		if strings.Contains(text, `\`) || isError && strings.Contains(text, "\n") {
 			args[i] = hclog.Quote(text)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-func TestLog_BackslashCannotEndOrExtendAField(t *testing.T) {
+func TestLog_ValueCannotEndOrExtendAFieldOrALine(t *testing.T) {
 	for _, tc := range []struct {
 		value any
 		want  string
@@ -27,6 +27,7 @@ func TestLog_BackslashCannotEndOrExtendAField(t *testing.T) {
 		{`x\" key=root`, `"x\\\" key=root"`},
 		{errors.New(`no "a\b"`), `"no \"a\\b\""`},
 		{hclog.Fmt("%s", `a b\`), `"a b\\"`},
+		{errors.Join(errors.New("refused"), errors.New("broken pipe")), `"refused\nbroken pipe"`},
 		{"plain", `plain`},
 	} {
 		var out strings.Builder
