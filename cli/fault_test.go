@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -24,26 +25,67 @@ type labNodes struct {
 	all   string             // the addresses of all nodes, separated by commas
 }
 
-func startLab(t *testing.T, flags ...string) *labNodes {
+// startLab starts a cluster that elects its own leaders. A busy machine can cause an election at any
+// time, so a test that needs the same leader throughout uses startManualLab.
+func startLab(t *testing.T) *labNodes {
+	t.Helper()
+	x := launchLab(t)
+	x.leader()
+	return x
+}
+
+// startManualLab starts a cluster in manual mode, whose leader stays until the test calls elect.
+func startManualLab(t *testing.T) *labNodes {
+	t.Helper()
+	x := launchLab(t, "--lab-manual")
+	x.elect("n1")
+	return x
+}
+
+func launchLab(t *testing.T, flags ...string) *labNodes {
 	t.Helper()
 	x := &labNodes{t: t, nodes: make(map[string]*server)}
 	members, dir := reserveMembers(t, 3), t.TempDir()
 	for _, m := range members {
 		x.nodes[m.ID] = startAsync(t, filepath.Join(dir, m.ID), m.Address, append([]string{
 			"--id", m.ID, "--cluster", members.String(),
-			// The tests expect the leader to stay, even if a busy machine stalls the nodes for a moment.
 			"--heartbeat-timeout", "1s", "--election-timeout", "1s", "--lab",
 		}, flags...)...)
 	}
 	x.all = strings.Join(members.Addresses(), ",")
-	x.leader()
 	return x
 }
 
-// status returns the status of a node, or the zero value if the node does not respond within a
-// second.
+// elect fires the election timers of the candidates in turn, one per second, until one of them is the
+// leader. It returns the ID of that node.
+func (x *labNodes) elect(candidates ...string) (leader string) {
+	x.t.Helper()
+	c := http.Client{Timeout: testTimeout}
+	elections, due := 0, time.Now()
+	x.nodes[candidates[0]].until(x.t, "a candidate is elected", func() bool {
+		for _, leader = range candidates {
+			if st := x.status(leader); st.Role == "leader" {
+				return st.AppliedIndex > 0
+			}
+		}
+		if time.Now().Before(due) {
+			return false
+		}
+		next := x.nodes[candidates[elections%len(candidates)]]
+		if r, err := c.Post("http://"+next.address+"/v1/timeout", "", nil); err == nil {
+			r.Body.Close()
+			if r.StatusCode == http.StatusOK { // a node refuses until its cluster has formed
+				elections, due = elections+1, time.Now().Add(time.Second)
+			}
+		}
+		return false
+	})
+	return leader
+}
+
+// status returns the status of a node, or the zero value if the node does not respond.
 func (x *labNodes) status(id string) (st wire.Status) {
-	c := http.Client{Timeout: time.Second}
+	c := http.Client{Timeout: testTimeout}
 	defer c.CloseIdleConnections()
 	r, err := c.Get("http://" + x.nodes[id].address + "/v1/status")
 	if err != nil {
@@ -131,7 +173,7 @@ func TestFault_CutLeader_IsReplacedAndCatchesUp(t *testing.T) {
 // that its first attempt created.
 func TestFault_DropReply_RetryReturnsTheSameGrant(t *testing.T) {
 	t.Parallel()
-	x := startLab(t)
+	x := startManualLab(t)
 	leader := x.leader()
 	x.fault(leader, "drop-reply", "--count", "1", "--path", "/v1/acquire", "--for", "1m").expect(t, exitDone, "f1: drop_reply 1 of /v1/acquire for 1m0s", "")
 	run(t, x.nodes[leader].address, "acquire", "--holder", "h", "--ttl", "1h", "jobs/a").expect(t, exitDone, "replayed", "")
@@ -140,7 +182,7 @@ func TestFault_DropReply_RetryReturnsTheSameGrant(t *testing.T) {
 
 func TestFault_SlowFsync_DelaysWrites(t *testing.T) {
 	t.Parallel()
-	x := startLab(t)
+	x := startManualLab(t)
 	leader := x.leader()
 	x.fault(leader, "slow_fsync", "--delay", "300ms", "--for", "5m", "--json").expect(t, exitDone, `"fault":"slow_fsync","delay_ms":300,"duration_ms":300000}`, "")
 	start := time.Now()
@@ -157,16 +199,21 @@ func TestFault_SlowFsync_DelaysWrites(t *testing.T) {
 // earlier grant.
 func TestFault_DiskFull_StopsTheNode(t *testing.T) {
 	t.Parallel()
-	x := startLab(t)
+	x := startManualLab(t)
 	id := x.leader()
 	n := x.nodes[id]
 	g := n.acquire(t, "before")
 	x.fault(id, "disk_full", "--for", "5m")
-	if r := run(t, n.address, "acquire", "--holder", "w1", "--ttl", "1h", "--timeout", "1s", "during"); r.code == exitDone {
+	running, cancel := context.WithCancel(t.Context())
+	go func() {
+		<-n.ended
+		cancel()
+	}()
+	if r := runWith(running, n.address, "acquire", "--holder", "w1", "--ttl", "1h", "--request-id", "r1", "during"); r.code == exitDone {
 		t.Error("a grant was made on a full disk")
 	}
 	n.expectFailure(t, exitError, "write the log: no space left on device (injected fault)")
-	run(t, x.nodes[x.leader(id)].address, "get", "--json", "before").expect(t, exitDone, fmt.Sprintf(`"token":%d`, g.Token), "")
+	run(t, x.nodes[x.elect("n2", "n3")].address, "get", "--json", "before").expect(t, exitDone, fmt.Sprintf(`"token":%d`, g.Token), "")
 }
 
 // A node that is stopped while faults are active heals them first, and then shuts down cleanly.
@@ -190,7 +237,7 @@ func TestFault_StoppingNodeHealsItsFaults(t *testing.T) {
 // is resolved to a node when its step is due.
 func TestFault_Schedule_InjectsEachStepOnTime(t *testing.T) {
 	t.Parallel()
-	x := startLab(t)
+	x := startManualLab(t)
 	follower := x.follower()
 	file := filepath.Join(t.TempDir(), "schedule.jsonl")
 	schedule := fmt.Sprintf(`# a comment
@@ -298,7 +345,7 @@ func TestFault_IsRefusedWithoutLabMode(t *testing.T) {
 // connection that never had a fault, and a connection whose delay was healed.
 func TestFault_LabNodeDetectsADisconnectedWaiter(t *testing.T) {
 	t.Parallel()
-	x := startLab(t)
+	x := startManualLab(t)
 	leader := x.leader()
 	n := x.nodes[leader]
 	n.acquire(t, "held")
