@@ -119,11 +119,10 @@ func TestExec_GracePeriodIsCutShort(t *testing.T) {
 			}
 			p, daemon := inGrace(t, s, tt.command, ttl)
 			tt.event(scene{t, p, s})
-			deadline := soon()
 			if tt.code == exitLost {
-				deadline = time.Now().Add(ttl)
+				p.expectJobEnds(t, time.Now().Add(ttl))
 			}
-			for ; alive(daemon); elapse(5 * time.Millisecond) {
+			for deadline := soon(); alive(daemon); elapse(5 * time.Millisecond) {
 				if time.Now().After(deadline) {
 					signalAll(syscall.SIGKILL, daemon)
 					t.Fatal("the daemon was not killed in time")

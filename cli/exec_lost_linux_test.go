@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"fmt"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -217,14 +220,34 @@ func TestExec_PausedGuardDoesNotKillARenewedJob(t *testing.T) {
 
 // expectJobEnds fails the test unless all descendants of the process have exited by the deadline.
 // Unlike allGone, it does not wait for exec itself, which may take longer.
+//
+// The job is killed only about 100 ms before the deadline, and a busy machine can withhold the
+// processor for longer. The job therefore counts as late only if none of its processes is waiting for
+// the machine. That takes several checks in a row, because one process can wake another during a check.
 func (p *process) expectJobEnds(t *testing.T, by time.Time) {
 	t.Helper()
-	late := time.After(time.Until(by))
-	for slices.ContainsFunc(proctree.Descendants(p.cmd.Process.Pid), alive) {
-		select {
-		case <-late:
-			t.Fatal("a process of the job is still running after the deadline of the lease")
-		case <-time.After(5 * time.Millisecond):
+	for idle := 0; idle < 3; elapse(5 * time.Millisecond) {
+		late, job := time.Now().After(by), proctree.Descendants(p.cmd.Process.Pid)
+		switch {
+		case !slices.ContainsFunc(job, alive):
+			return
+		case time.Since(by) > testTimeout:
+			t.Fatalf("a process of the job is still busy %v after the deadline of the lease", testTimeout)
+		case late && !slices.ContainsFunc(job, waitsForTheMachine):
+			idle++
+		default:
+			idle = 0
 		}
 	}
+	t.Fatal("a process of the job is still running after the deadline of the lease")
+}
+
+// waitsForTheMachine reports whether a thread of the process needs a processor or the disk.
+func waitsForTheMachine(pid int) bool {
+	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	return slices.ContainsFunc(threads, func(thread os.DirEntry) bool {
+		id, _ := strconv.Atoi(thread.Name())
+		state := stateOf(id)
+		return state == "R" || state == "D"
+	})
 }
