@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"leasehold/httpapi"
@@ -32,6 +33,19 @@ func runWith(ctx context.Context, server string, args ...string) result {
 	var stdout, stderr bytes.Buffer
 	code := Run(ctx, append([]string{"leasehold"}, args...), &stdout, &stderr, onlyServers(server))
 	return result{code, stdout.String(), stderr.String()}
+}
+
+// runUntilTimeout runs a command line that retries against the handler until its --timeout expires.
+// The command runs in virtual time, which stands still while a connection is open. The timeout
+// therefore never expires before a response, however busy the machine is.
+func runUntilTimeout(t *testing.T, f http.HandlerFunc, args ...string) (r result) {
+	t.Helper()
+	server := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close") // an idle connection would stop the time permanently
+		f(w, r)
+	})
+	synctest.Test(t, func(t *testing.T) { r = run(t, server, args...) })
+	return r
 }
 
 // onlyServers returns a getenv function for an environment that contains only LEASEHOLD_SERVER.

@@ -196,21 +196,21 @@ func TestRun_NoServer_ExitsWith125(t *testing.T) {
 // A server without a quorum causes the same exit code as an unreachable server.
 func TestRun_NoQuorum_ExitsWith125(t *testing.T) {
 	t.Parallel()
-	server := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+	refuse := func(w http.ResponseWriter, _ *http.Request) {
 		respond(w, 503, wire.Problem{Code: "no_quorum", Detail: "n1 reaches only itself"})
-	})
-	run(t, server, "get", "a", "--timeout", "1s").expect(t, exitUnavailable, "", "leasehold: no_quorum: n1 reaches only itself\n")
+	}
+	runUntilTimeout(t, refuse, "get", "a", "--timeout", "1s").expect(t, exitUnavailable, "", "leasehold: no_quorum: n1 reaches only itself\n")
 }
 
 // The user needs the request ID to find out whether the acquire was applied.
 func TestRun_Acquire_UnknownOutcome_PrintsTheRequestID(t *testing.T) {
 	t.Parallel()
-	server := fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
+	disconnect := func(w http.ResponseWriter, _ *http.Request) {
 		if conn, _, err := w.(http.Hijacker).Hijack(); err == nil {
 			conn.Close()
 		}
-	})
-	run(t, server, "acquire", "a", "--request-id", "r-77", "--timeout", "1s").
+	}
+	runUntilTimeout(t, disconnect, "acquire", "a", "--request-id", "r-77", "--timeout", "1s").
 		expect(t, exitError, "", "request id: r-77\n")
 }
 
