@@ -158,8 +158,8 @@ func (c *contenders) holder(t *testing.T) (p *process, guard, command int, token
 	}
 }
 
-// tokenOf returns the token of a command, or 0 if the command has not yet created its file of
-// ticks.
+// tokenOf returns the token of a command, or 0 until the command has recorded a tick and an accepted
+// write. A command that is killed earlier would leave nothing to check.
 func (c *contenders) tokenOf(pid int) uint64 {
 	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	for variable := range strings.SplitSeq(string(environment), "\x00") {
@@ -168,7 +168,9 @@ func (c *contenders) tokenOf(pid int) uint64 {
 		if !found || err != nil {
 			continue
 		}
-		if _, err := os.Stat(filepath.Join(c.dir, "work", fmt.Sprintf("%d.%d", token, pid))); err == nil {
+		ticks, _ := os.ReadFile(filepath.Join(c.dir, "work", fmt.Sprintf("%d.%d", token, pid)))
+		writes, _ := os.ReadFile(filepath.Join(c.dir, "work", fmt.Sprintf("writes.%d.%d", token, pid)))
+		if len(ticks) > 0 && strings.Contains(string(writes), `"Accepted":true`) {
 			return token
 		}
 	}
