@@ -76,7 +76,8 @@ func TestAcquire_UnwritableOutput_ReleasesTheGrant(t *testing.T) {
 	t.Parallel()
 	s := startSingleNode(t)
 	for _, to := range []string{"| true", ">/dev/full"} {
-		p := launchCommand(t, asLeasehold(s.address), "bash", "-c", `set -o pipefail; (until [ -e "$1" ]; do sleep 0.01; done; exec "$0" acquire a) `+to, os.Args[0], s.data)
+		// The loop waits until a write fails, because a pipe accepts output until its reader has exited.
+		p := launchCommand(t, asLeasehold(s.address), "bash", "-c", `set -o pipefail; (while (echo); do sleep 0.01; done; exec "$0" acquire a) `+to, os.Args[0])
 		if code := p.code(t); code == exitDone {
 			t.Errorf("%s: exit code %d, want a failure", to, code)
 		}
