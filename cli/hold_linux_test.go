@@ -20,6 +20,7 @@ import (
 
 	"leasehold/cli/internal/hold"
 	"leasehold/httpapi/wire"
+	"leasehold/supervise"
 	"leasehold/timeline"
 )
 
@@ -51,6 +52,16 @@ func (p *holdProcess) nextEvent(t *testing.T) (l timeline.Line) {
 	return l
 }
 
+// nextAction is like nextEvent, but skips the reports of pauses.
+func (p *holdProcess) nextAction(t *testing.T) timeline.Line {
+	t.Helper()
+	for {
+		if l := p.nextEvent(t); l.Event != timeline.Woke {
+			return l
+		}
+	}
+}
+
 // until skips lines until it reads the given event, and returns that line.
 func (p *holdProcess) until(t *testing.T, event string) timeline.Line {
 	t.Helper()
@@ -74,7 +85,7 @@ func TestHold_LateWriteIsRefusedOnlyWithFencing(t *testing.T) {
 				args := append([]string{"--holder", name, "--count", "n", "a"}, more...)
 				return startHolder(t, s, append(args, flags...)...)
 			}
-			a := startCounter("a", "--ttl", "1s", "--work", "2s")
+			a := startCounter("a", "--ttl", "2s", "--work", "2s")
 			grant := a.nextEvent(t)
 			if grant.Event != timeline.Held || grant.Token == 0 || grant.Token != s.lease(t, "a").Token {
 				t.Errorf("the first event is %+v, want a held event with the token of the lease", grant)
@@ -98,13 +109,14 @@ func TestHold_LateWriteIsRefusedOnlyWithFencing(t *testing.T) {
 			}
 
 			<-longEnough
+			resumed := supervise.MachineTime().Milliseconds()
 			a.signal(t, syscall.SIGCONT)
+			// A busy machine can cause further pauses, before and after the pause of the test.
 			woke := a.nextEvent(t)
-			write := a.nextEvent(t)
-			for write.Event == timeline.Woke { // a busy machine can cause further pauses
-				write = a.nextEvent(t)
+			for woke.ClockMillis < resumed {
+				woke = a.nextEvent(t)
 			}
-			lost := a.nextEvent(t)
+			write, lost := a.nextAction(t), a.nextAction(t)
 			if woke.Event != timeline.Woke || woke.PauseMillis < hold.MinPause.Milliseconds() || lost.Event != timeline.Lost || lost.Why == "" {
 				t.Errorf("got the events %+v and %+v, want a reported pause and then a loss with a reason", woke, lost)
 			}
