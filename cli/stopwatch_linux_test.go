@@ -54,6 +54,7 @@ func TestStopwatch_NoMajority_IsAnUnendedGap(t *testing.T) {
 	flags := []string{"--cluster", "n1=" + one + ",n2=" + two, "--heartbeat-timeout", "1s", "--election-timeout", "1s"}
 	n1 := startAsync(t, filepath.Join(dir, "n1"), one, flags...)
 	n2 := startAsync(t, filepath.Join(dir, "n2"), two, append([]string{"--id", "n2"}, flags...)...)
+	waitUntilReady(t, one) // the stopwatch would give up on a cluster that is slow to form
 	watch := launch(t, one, "stopwatch", "--json", "--heartbeat-timeout", "1s")
 	watch.readUntil(t, stopwatch.Ready)
 	n2.stop(t)
