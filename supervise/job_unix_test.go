@@ -50,12 +50,12 @@ func TestJob_MonitorKilledBeforeTheStart_ReportsTheSignal(t *testing.T) {
 // While the guard is still starting, the job sends it the new deadline after each renewal. A slow guard
 // can therefore start the command even after the first deadline has passed.
 func TestJob_SlowGuard_ReceivesRenewedDeadlines(t *testing.T) {
-	c, err := client.New(client.Config{Servers: []string{"n1:1"}, Holder: "h", HTTPClient: &http.Client{Transport: renewing{}}})
+	c, err := client.New(client.Config{Servers: []string{"n1:1"}, Holder: "h", HTTPClient: &http.Client{Transport: renewing{ttl: time.Hour}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	l, err := c.Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Second})
+	l, err := c.Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,23 +64,26 @@ func TestJob_SlowGuard_ReceivesRenewedDeadlines(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer closeAll(r, w)
-	reports := make(chan message)
+	reports := make(chan message, 1) // waitForStart may have failed before the report
 	j := &job{lease: l, orders: w, reports: reports, monitorGone: make(chan struct{})}
 	close(j.monitorGone)
 	started := make(chan error, 1)
 	go func() { started <- j.waitForStart() }()
 	orders, late := receive(r), time.After(startTimeout)
-	var first, latest time.Duration
-	for first == 0 || bootTime() < first {
+	nextDeadline := func() time.Duration {
 		select {
 		case order := <-orders:
-			latest = time.Duration(order.number)
-			first = cmp.Or(first, latest)
+			return time.Duration(order.number)
 		case <-late:
-			t.Fatal("the guard received no later deadline")
+			t.Fatal("the guard received no new deadline")
+			return 0
 		}
 	}
-	if latest <= first {
+	first := nextDeadline()
+	if err := l.SetValue(t.Context(), "v"); err != nil { // This renews the lease.
+		t.Fatal(err)
+	}
+	if latest := nextDeadline(); latest <= first {
 		t.Errorf("the first deadline was %v and the latest is %v, want a later deadline", first, latest)
 	}
 	reports <- message{word: reportStarted}
@@ -90,12 +93,15 @@ func TestJob_SlowGuard_ReceivesRenewedDeadlines(t *testing.T) {
 }
 
 // renewing is a fake server that accepts every acquire and renewal.
-type renewing struct{}
+type renewing struct {
+	ttl time.Duration // the TTL of every grant; 0 means one second
+}
 
-func (renewing) RoundTrip(r *http.Request) (*http.Response, error) {
-	var body any = wire.Grant{Name: "x", Holder: "h", Token: 1, TTLMillis: 1000}
+func (s renewing) RoundTrip(r *http.Request) (*http.Response, error) {
+	ttl := cmp.Or(s.ttl, time.Second).Milliseconds()
+	var body any = wire.Grant{Name: "x", Holder: "h", Token: 1, TTLMillis: ttl}
 	if r.URL.Path == "/v1/renew-many" {
-		body = wire.RenewMany{Results: []wire.RenewResult{{Name: "x", Token: 1, Renewed: true, TTLMillis: 1000}}}
+		body = wire.RenewMany{Results: []wire.RenewResult{{Name: "x", Token: 1, Renewed: true, TTLMillis: ttl}}}
 	}
 	recorder := httptest.NewRecorder()
 	err := json.NewEncoder(recorder).Encode(body)
