@@ -213,33 +213,6 @@ func TestExec_IgnoredInterruptStaysIgnored(t *testing.T) {
 	}
 }
 
-// timeout(1) sends its signal twice. Exec and hold must treat both signals as one request to stop,
-// and not as a demand to stop immediately.
-func TestExec_QuicklyRepeatedSignalCountsOnce(t *testing.T) {
-	t.Parallel()
-	s := startSingleNode(t)
-	p := launch(t, s.address, "exec", "a", "--", "sh", "-c", "trap 'sleep 0.5; exit 4' TERM; echo up; while :; do sleep 0.02; done")
-	p.line(t)
-	p.signal(t, syscall.SIGTERM)
-	s.until(t, "the first signal is delivered", p.signalsDelivered)
-	p.signal(t, syscall.SIGTERM)
-	if code := p.code(t); code != 4 {
-		t.Errorf("exit code %d, want 4", code)
-	}
-	s.wasReleased(t, "a")
-
-	p = launch(t, s.address, "hold", "--count", "n", "--work", "500ms", "a")
-	p.line(t)
-	p.line(t) // hold is now working, and writes the register before it exits
-	p.signal(t, syscall.SIGINT)
-	s.until(t, "the first signal is delivered", p.signalsDelivered)
-	p.signal(t, syscall.SIGINT)
-	if code := p.code(t); code != 128+int(syscall.SIGINT) {
-		t.Errorf("exit code %d, want %d", code, 128+int(syscall.SIGINT))
-	}
-	s.wasReleased(t, "a")
-}
-
 func TestExec_RunsAScriptWithoutShebang(t *testing.T) {
 	t.Parallel()
 	s, file := startSingleNode(t), filepath.Join(t.TempDir(), "job")

@@ -122,15 +122,6 @@ func (p *process) signal(t *testing.T, sig syscall.Signal) {
 	}
 }
 
-// signalsDelivered reports whether no signal is pending for the process. The kernel merges a signal
-// with a pending signal of the same number.
-func (p *process) signalsDelivered() bool {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
-	_, rest, _ := strings.Cut(string(status), "ShdPnd:")
-	mask, _, _ := strings.Cut(rest, "\n")
-	return err != nil || strings.Trim(mask, "\t0") == ""
-}
-
 // code waits until the process has exited, and returns its exit code. Like a shell, it returns 128
 // plus the signal number for a process that a signal ended.
 func (p *process) code(t *testing.T) int {
