@@ -31,6 +31,8 @@ import (
 //   - An attempt is cancelled after it has taken effect. The failureLog records that possibility.
 //   - The answer to a probe is out of date. The attempt then fails or is redirected, like any other.
 //   - An attempt is redirected to a server at which another attempt waits. It ends instead.
+//   - A probe is due when a response has arrived, but has not reached run yet. The server stays in
+//     waitsAt, so it gets no further attempt.
 const (
 	hedgeAfter = 300 * time.Millisecond
 	// The pause between the probes of a call is a quarter of the time that the call has waited, within
@@ -51,7 +53,7 @@ type hedge struct {
 	detours sync.Map // see isFirstDetour
 
 	mu      sync.Mutex // guards waitsAt
-	waitsAt []string   // the servers at which attempts wait now
+	waitsAt []string   // the servers at which attempts wait now, or have decided the call
 }
 
 // hedgedAttempt makes an attempt at one server, and further attempts if that attempt is late. It adds

@@ -138,6 +138,22 @@ func TestAPI_ServerBusy_IsWaitedFor(t *testing.T) {
 	})
 }
 
+// The timer of a late call can fire between the arrival of a response and the end of the call. The
+// server may then get another attempt only if its response has not decided the call.
+func TestHedge_ServerThatHasDecidedTheCall_GetsNoFurtherAttempt(t *testing.T) {
+	for status, want := range map[int]bool{http.StatusOK: false, http.StatusConflict: false, http.StatusServiceUnavailable: true} {
+		synctest.Test(t, func(t *testing.T) {
+			const server = "http://a:1"
+			api := network{"a:1": respond(status, `{"code":"any"}`)}.client(t, Config{Servers: []string{server}})
+			h := &hedge{api: api, request: get("/v1/leases/x", nil), outcomes: make(chan outcome, 1), waitsAt: []string{server}}
+			h.attempt(t.Context(), server)
+			if started := h.start(t.Context(), server); started != want {
+				t.Errorf("after a response with status %d, another attempt was started: %v, want %v", status, started, want)
+			}
+		})
+	}
+}
+
 // The client adds little load to servers that are all slow: each server has at most one probe in
 // flight.
 func TestAPI_AllServersSlow_ReceiveFewProbes(t *testing.T) {

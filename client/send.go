@@ -33,9 +33,13 @@ const balancerAttempts = 8
 // attempt sends a request to one server, and follows a redirect to the leader. It follows at most
 // one redirect: a second redirect means that leadership is moving, and the call retries in the next
 // round. ctx limits this attempt only; see [API.attemptContext].
-func (h *hedge) attempt(ctx context.Context, server string) outcome {
+func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 	api, r := h.api, h.request
-	defer func() { h.move(server, "") }()
+	defer func() {
+		if o.verdict != definitive { // a server that has decided the call must get no further attempt
+			h.move(server, "")
+		}
+	}()
 	begun := time.Now()
 	o, redirected := api.dispatch(ctx, server, server+r.path, r), false
 	for sent := 1; o.err == nil && o.status == http.StatusTemporaryRedirect; sent++ {
