@@ -41,11 +41,17 @@ func ExampleLease_Changed() {
 		fmt.Println(err)
 		return
 	}
-	time.AfterFunc(10*time.Millisecond, func() { _ = l.Release() })
 	for {
-		changed, state := l.Changed(), l.State()
-		fmt.Println(state) // pause the work if uncertain, and continue it if held
-		if l.Err() != nil {
+		// Get the channel first, so that no change is missed. Then read the state only once, because a
+		// second call of State or Err may already see the next state.
+		changed := l.Changed()
+		state := l.State()
+		fmt.Println(state)
+		switch state {
+		case client.Held: // start or continue the work
+			go func() { _ = l.Release() }() // stands for work that finishes and releases the lease
+		case client.Uncertain: // pause the work
+		case client.Lost, client.Released: // stop the work
 			return
 		}
 		<-changed
