@@ -1,13 +1,13 @@
 package client_test
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"time"
 
 	"leasehold/client"
@@ -16,9 +16,13 @@ import (
 
 // fakeCluster returns a server that imitates a cluster. It grants every lease except jobs/taken.
 func fakeCluster() *httptest.Server {
+	var ttl atomic.Int64 // the TTL that was requested last; a renewal without a TTL keeps it
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var a wire.AcquireRequest
 		_ = json.NewDecoder(r.Body).Decode(&a)
+		if a.TTLMillis != 0 {
+			ttl.Store(a.TTLMillis)
+		}
 		switch {
 		case a.Name == "jobs/taken":
 			w.WriteHeader(http.StatusConflict)
@@ -30,7 +34,7 @@ func fakeCluster() *httptest.Server {
 		case r.Method == http.MethodPut:
 			fmt.Fprint(w, `{"name":"report","token":42,"fenced":true,"verdict":"accepted","index":43}`)
 		default:
-			fmt.Fprintf(w, `{"name":%q,"holder":"worker-1","token":42,"ttl_ms":%d,"cluster_id":"c1"}`, a.Name, cmp.Or(a.TTLMillis, 10_000))
+			fmt.Fprintf(w, `{"name":%q,"holder":"worker-1","token":42,"ttl_ms":%d,"cluster_id":"c1"}`, a.Name, ttl.Load())
 		}
 	}))
 }
