@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
@@ -39,26 +39,31 @@ func TestAPI_PutRegister_FollowsARedirect(t *testing.T) {
 // A write whose outcome is unknown is not retried, not even at another server, because the retry could
 // overwrite a later write.
 func TestAPI_PutRegister_UnknownOutcome_IsNotRepeated(t *testing.T) {
-	for name, fail := range map[string]func(http.ResponseWriter){
-		"connection broken": closeConnection,
-		"504":               func(w http.ResponseWriter) { respondProblem(w, http.StatusGatewayTimeout, "outcome_unknown") },
+	for name, fail := range map[string]endpoint{
+		"connection broken": resets(nil),
+		"504":               respond(http.StatusGatewayTimeout, `{"code":"outcome_unknown"}`),
 	} {
-		f := serve(t, func(n int, w http.ResponseWriter, _ *http.Request) {
-			if n == 1 {
-				fail(w)
-				return
+		synctest.Test(t, func(t *testing.T) {
+			g, writes := newGrants(), 0
+			node := func(r *http.Request) (*http.Response, error) {
+				if r.Method == http.MethodPut {
+					if writes++; writes == 1 {
+						return fail(r)
+					}
+				}
+				return g.RoundTrip(r)
 			}
-			respondWritten(w)
+			// The client uses net/http here, which could itself repeat a request on a broken connection.
+			api := machines{t: t, byIP: map[string]endpoint{"10.0.0.1": node, "10.0.0.2": node}}.client(Config{Servers: threeServers[:2]})
+			_, err := api.PutRegister(t.Context(), "config/a", wire.WriteRequest{Value: "v", Token: 7})
+			var e *Error
+			if !errors.Is(err, ErrUnknown) || !errors.As(err, &e) || e.Code != "outcome_unknown" {
+				t.Errorf("%s: %v, want ErrUnknown", name, err)
+			}
+			if writes != 1 {
+				t.Errorf("%s: the write was sent %d times, want once", name, writes)
+			}
 		})
-		other := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondWritten(w) })
-		_, err := dial(t, f.URL, other.URL).PutRegister(t.Context(), "config/a", wire.WriteRequest{Value: "v", Token: 7})
-		var e *Error
-		if !errors.Is(err, ErrUnknown) || !errors.As(err, &e) || e.Code != "outcome_unknown" {
-			t.Errorf("%s: %v, want ErrUnknown", name, err)
-		}
-		if n := len(f.got()) + len(other.got()); n != 1 {
-			t.Errorf("%s: the write was sent %d times, want once", name, n)
-		}
 	}
 }
 
@@ -142,7 +147,7 @@ func TestAPI_Revoke_IsRetriedAndReportsAnEndedGrant(t *testing.T) {
 	})
 	c := dial(t, f.URL)
 	revoke := wire.RevokeRequest{Name: "jobs/a", Token: 7, Reason: "stuck"}
-	got, err := c.Revoke(within(t, 5*time.Second), revoke)
+	got, err := c.Revoke(t.Context(), revoke)
 	if err != nil || !got.Already || got.Index != 9 {
 		t.Errorf("Revoke = %+v, %v; want Already and index 9", got, err)
 	}

@@ -54,15 +54,16 @@ func (f *fake) got() []sent {
 	return append([]sent(nil), f.requests...)
 }
 
-// unusedAddress returns a loopback address on which nothing listens.
+// unusedAddress returns a loopback address on which nothing listens. It is the local address of an open
+// connection, because a port that is merely free could be given to another server during the test.
 func unusedAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	conn, err := net.Dial("tcp", serve(t, nil).Listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	t.Cleanup(func() { conn.Close() })
+	return conn.LocalAddr().String()
 }
 
 func respondJSON(w http.ResponseWriter, status int, body any) {
@@ -99,9 +100,11 @@ func closeConnection(w http.ResponseWriter) {
 	}
 }
 
+// dial returns a client with real connections, whose timeouts outlast the stalls of a busy machine. A
+// test that depends on a timer of the client, such as that of a hedge, uses a [network] in a bubble.
 func dial(t *testing.T, servers ...string) *API {
 	t.Helper()
-	c, err := NewAPI(Config{Servers: servers, Timeout: 5 * time.Second})
+	c, err := NewAPI(Config{Servers: servers, Timeout: time.Minute, TryTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,8 +112,12 @@ func dial(t *testing.T, servers ...string) *API {
 	return c
 }
 
+// within returns a context that ends after d of virtual time.
 func within(t *testing.T, d time.Duration) context.Context {
 	t.Helper()
+	if time.Now().Year() != 2000 { // the year in which the clock of a bubble starts
+		t.Fatal("within was called outside a synctest bubble, where a busy machine can miss any deadline")
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx

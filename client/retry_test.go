@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -102,24 +101,27 @@ func TestAPI_RenewAndRelease_ResponseLost_AreRetried(t *testing.T) {
 // The refusal of a later attempt says nothing about an earlier attempt whose response was lost, so the
 // outcome stays unknown.
 func TestAPI_Acquire_UnknownIsNotForgotten(t *testing.T) {
-	f := serve(t, func(n int, w http.ResponseWriter, _ *http.Request) {
-		if n == 1 {
-			closeConnection(w)
-			return
+	synctest.Test(t, func(t *testing.T) {
+		var requests []sent
+		api := network{"a:1": func(r *http.Request) (*http.Response, error) {
+			body, _ := io.ReadAll(r.Body)
+			if requests = append(requests, sent{body: string(body)}); len(requests) == 1 {
+				return nil, io.ErrUnexpectedEOF
+			}
+			return reply(wire.Problem{Status: 503, Code: "no_leader"})
+		}, "b:2": refuse}.client(t, Config{Servers: []string{"a:1", "b:2"}})
+		_, err := api.Acquire(within(t, 200*time.Millisecond), acquireA)
+		if !errors.Is(err, ErrUnknown) || errors.Is(err, ErrUnavailable) {
+			t.Fatalf("err = %v; want ErrUnknown alone", err)
 		}
-		respondProblem(w, http.StatusServiceUnavailable, "no_leader")
+		var e *Error
+		if !errors.As(err, &e) || e.RequestID != requestIDs(t, requests)[0] || e.Code != "outcome_unknown" {
+			t.Errorf("error %+v; want the request id that was sent", e)
+		}
+		if len(requests) < 2 {
+			t.Error("inconclusive: the client did not retry after the broken connection")
+		}
 	})
-	_, err := dial(t, f.URL, unusedAddress(t)).Acquire(within(t, 200*time.Millisecond), acquireA)
-	if !errors.Is(err, ErrUnknown) || errors.Is(err, ErrUnavailable) {
-		t.Fatalf("err = %v; want ErrUnknown alone", err)
-	}
-	var e *Error
-	if !errors.As(err, &e) || e.RequestID != requestIDs(t, f.got())[0] || e.Code != "outcome_unknown" {
-		t.Errorf("error %+v; want the request id that was sent", e)
-	}
-	if len(f.got()) < 2 {
-		t.Error("inconclusive: the client did not retry after the broken connection")
-	}
 }
 
 // A definite response resolves the unknown outcome of an earlier attempt.
@@ -255,30 +257,25 @@ func TestAPI_Acquire_CancelledBeforeSending_ReturnsTheCause(t *testing.T) {
 // A proxy forwards an acquire, but responds with its own HTML page. The call fails, and the client
 // looks up the grant and releases it.
 func TestClient_Acquire_UnexpectedResponse_ReleasesTheGrant(t *testing.T) {
-	f := serve(t, func(n int, w http.ResponseWriter, r *http.Request) {
-		switch {
-		case n == 1:
-			fmt.Fprint(w, "<html>please log in</html>")
-		case r.URL.Path == "/v1/release":
-			respondJSON(w, http.StatusOK, wire.Release{Name: "jobs/a", Token: 7})
-		default:
-			respondJSON(w, http.StatusOK, []wire.Request{{Name: "jobs/a", Holder: "h", State: "granted", Token: 7}})
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		c := clientOf(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			resp, err := g.RoundTrip(r)
+			if r.URL.Path == "/v1/acquire" {
+				return respond(http.StatusOK, "<html>please log in</html>")(r)
+			}
+			return resp, err
+		}}, "a:1")
+		if _, err := c.Acquire(t.Context(), "jobs/a", AcquireOptions{}); err == nil || !strings.Contains(err.Error(), "please log in") {
+			t.Errorf("Acquire returned %v, want an error that quotes the page", err)
+		}
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+		if until := g.until("jobs/a"); g.token != 1 || !until.IsZero() {
+			t.Errorf("after %d grants and Close, the lease is held until %v; want one grant that was released", g.token, until)
 		}
 	})
-	c, err := New(Config{Servers: []string{f.URL}, Holder: "h"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Acquire(t.Context(), "jobs/a", AcquireOptions{}); err == nil || !strings.Contains(err.Error(), "please log in") {
-		t.Errorf("Acquire returned %v, want an error that quotes the page", err)
-	}
-	if err := c.Close(); err != nil {
-		t.Error(err)
-	}
-	got := f.got()
-	if last := got[len(got)-1]; last.uri != "/v1/release" || !strings.Contains(last.body, `"token":7`) {
-		t.Errorf("the last request is %+v, want the release of token 7", last)
-	}
 }
 
 // If the request never reached a server, Close has nothing to clean up.
@@ -306,11 +303,13 @@ func TestClient_Acquire_NeverSent_ClosesImmediately(t *testing.T) {
 
 // A read has no effect, so a lost response causes ErrUnavailable instead of ErrUnknown.
 func TestAPI_Lease_ResponseLost_IsUnavailable(t *testing.T) {
-	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { closeConnection(w) })
-	_, err := dial(t, f.URL).Lease(within(t, 150*time.Millisecond), "jobs/a", "")
-	if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknown) {
-		t.Errorf("err = %v; want ErrUnavailable", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		api := network{"a:1": resets(nil)}.client(t, Config{Servers: []string{"a:1"}})
+		_, err := api.Lease(within(t, 150*time.Millisecond), "jobs/a", "")
+		if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknown) {
+			t.Errorf("err = %v; want ErrUnavailable", err)
+		}
+	})
 }
 
 // A retry may arrive after the cluster has forgotten how the grant ended. The outcome is then unknown
