@@ -1,6 +1,7 @@
 package fence_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -173,9 +174,13 @@ func TestMiddleware_NewerWaits(t *testing.T) {
 func TestMiddleware_DisconnectEndsTheWait(t *testing.T) {
 	entered, resume := make(chan struct{}), make(chan struct{})
 	written := make(chan string, 10)
+	connected, disconnect := context.WithCancel(t.Context())
+	defer disconnect()
 	h := wrap(t, fence.DefaultConfig(), func(_ http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(fence.TokenHeader) == "1" {
 			close(entered)
+			<-r.Context().Done() // the newer request has begun to wait
+			disconnect()
 			<-resume
 		}
 		written <- r.Header.Get(fence.TokenHeader)
@@ -188,13 +193,13 @@ func TestMiddleware_DisconnectEndsTheWait(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	send := func(token string, timeout time.Duration) (int, error) {
-		r, err := http.NewRequest(http.MethodPut, server.URL+"/doc", nil)
+	send := func(ctx context.Context, token string) (int, error) {
+		r, err := http.NewRequestWithContext(ctx, http.MethodPut, server.URL+"/doc", nil)
 		if err != nil {
 			return 0, err
 		}
 		r.Header.Set(fence.TokenHeader, token)
-		resp, err := (&http.Client{Timeout: timeout}).Do(r)
+		resp, err := (&http.Client{Timeout: time.Minute}).Do(r)
 		if err != nil {
 			return 0, err
 		}
@@ -204,18 +209,18 @@ func TestMiddleware_DisconnectEndsTheWait(t *testing.T) {
 	}
 	var all sync.WaitGroup
 	all.Go(func() {
-		if status, err := send("1", time.Minute); status != 200 || err != nil {
+		if status, err := send(t.Context(), "1"); status != 200 || err != nil {
 			t.Errorf("the oldest request got %d (error %v), want 200", status, err)
 		}
 	})
 	<-entered
-	if status, err := send("2", 50*time.Millisecond); err == nil {
-		t.Errorf("a newer request got %d while the older request is in progress, want a timeout", status)
+	if status, err := send(connected, "2"); err == nil {
+		t.Errorf("a newer request got %d while the older request is in progress, want no response", status)
 	}
 	<-disconnected // the server has noticed the disconnect while the older request is still in progress
 	close(resume)
 	all.Wait()
-	if status, err := send("3", time.Minute); status != 200 || err != nil {
+	if status, err := send(t.Context(), "3"); status != 200 || err != nil {
 		t.Errorf("the newest request got %d (error %v), want 200", status, err)
 	}
 	close(written)
