@@ -23,6 +23,7 @@ func TestMiddleware_PausedClientDoesNotBlockANewerHolder(t *testing.T) {
 	server := httptest.NewServer(wrap(t, fence.DefaultConfig(), func(w http.ResponseWriter, r *http.Request) {
 		entered <- struct{}{}
 		if _, err := io.ReadAll(r.Body); err != nil {
+			<-r.Context().Done() // reads fail a moment before the context ends
 			overtaken <- context.Cause(r.Context())
 			w.WriteHeader(http.StatusConflict)
 		}
