@@ -27,7 +27,7 @@ func TestLease_Changed_SignalsEveryChange(t *testing.T) {
 			if len(seen) == 0 || state != seen[len(seen)-1] {
 				seen = append(seen, state)
 			}
-			if l.Err() != nil {
+			if state == client.Lost {
 				break
 			}
 			select {
