@@ -36,7 +36,8 @@ func acquireOf(i int) wire.AcquireRequest {
 	return wire.AcquireRequest{Name: fmt.Sprint("l/", i), Holder: fmt.Sprint("h", i), TTLMillis: 60_000, RequestID: fmt.Sprint("r", i)}
 }
 
-// acquireMany makes n calls at the same time. Each must get its own lease.
+// acquireMany makes n calls at the same time. Each must get its own lease. The first call is sent before
+// the others begin, because otherwise the scheduler would decide how many of them share its request.
 func acquireMany(t *testing.T, api *API, n int) {
 	t.Helper()
 	var calls sync.WaitGroup
@@ -47,6 +48,9 @@ func acquireMany(t *testing.T, api *API, n int) {
 				t.Errorf("%s: got %+v, %v", a.Name, g, err)
 			}
 		})
+		if i == 0 {
+			synctest.Wait()
+		}
 	}
 	calls.Wait()
 }
@@ -144,6 +148,9 @@ func TestAPI_SharedRequest_AllLeave(t *testing.T) {
 					t.Errorf("got %v", err)
 				}
 			})
+			if i == 0 {
+				synctest.Wait() // the first call is sent alone
+			}
 		}
 		calls.Wait()
 		synctest.Wait()
