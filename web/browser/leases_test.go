@@ -29,6 +29,7 @@ type leaseState struct {
 	State, Holder, Value string
 	Token                uint64
 	Renewals, Waiters    int
+	LockDelayMillis      int `json:"lock_delay_ms"`
 	Last                 struct{ How, Reason string }
 	Queue                []struct {
 		Holder string
@@ -55,12 +56,12 @@ func TestLeases_AcquireRenewRelease(t *testing.T) {
 	p.waitForNoText("dialog", "Lock delay")
 	p.saveThemes("acquire")
 	p.click("More options")
-	p.submitDialog("Acquire", fields{"Lease name": "jobs/a+b", "Holder": "zoe", "Time to live": "600", "Value": "10.0.0.7"})
+	p.submitDialog("Acquire", fields{"Lease name": "jobs/a+b", "Holder": "zoe", "Time to live": "600", "Lock delay": "1.5", "Value": "10.0.0.7"})
 	p.waitForText(leaseRows, "of 600 s")
 	p.waitForText(".details", "10.0.0.7")
 	got := c.readLease("jobs/a+b")
-	if got.Holder != "zoe" || got.Value != "10.0.0.7" {
-		t.Fatalf("the cluster has %+v, want the grant to zoe", got)
+	if got.Holder != "zoe" || got.Value != "10.0.0.7" || got.LockDelayMillis != 1500 {
+		t.Fatalf("the cluster has %+v, want the grant to zoe with its value and its lock delay", got)
 	}
 	p.waitForText(".details .token", fmt.Sprint(got.Token))
 
