@@ -98,7 +98,8 @@ test: ## run the quick tests (about 3 minutes)
 	else code=$$?; echo 'FAIL: the quick tests failed. The details are above.'; exit $$code; fi
 
 # This target tests every package in short mode.
-test-all: test-packages test-processes test-examples
+test-all:
+	@$(MAKE) --no-print-directory -k test-packages test-processes test-examples
 
 # By default, the race detector makes every process sleep for a second before it exits.
 test test-packages test-processes test-examples: export GORACE += atexit_sleep_ms=0

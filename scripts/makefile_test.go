@@ -32,6 +32,7 @@ func TestTestSelection_RunsOnlyTheSelectedTests(t *testing.T) {
 	r.run(t, "scripts/tests.sh", "only").expect(t, 1, "the list of tests is empty")
 	r.run(t, "scripts/tests.sh", "except", "./a", "-v").expect(t, 0, "PASS: TestQuick")
 	r.run(t, "scripts/tests.sh", "except", "./b").expect(t, 1, "FAIL: TestSlowNot")
+	r.run(t, "scripts/tests.sh", "repeat", "2", "./a", "./b").expect(t, 1, "-count 2 ./a -run '^(TestSlowNot)$'", "ok  \tm/b")
 }
 
 func TestMakeTest_PrintsOneLinePerPackageAndTheResult(t *testing.T) {

@@ -48,13 +48,14 @@ repeat)
   # Goroutines that wake at the same virtual instant run in a random order, so such a test can fail
   # once in a thousand runs. Whole packages are repeated, because many tests enter their bubble through
   # a helper. Package cli is left out, because nearly all of its tests start processes.
-  count=${2:?COUNT is missing}
+  count=${2:-}
+  [[ $count =~ ^[1-9][0-9]{0,5}$ ]] || { echo 'tests.sh: COUNT must be a number from 1 to 999999' >&2 && exit 2; }
   packages=${*:3}
   [[ $packages ]] || packages=$(go list -buildvcs=false -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... |
     awk '/testing\/synctest/ && $1 != "leasehold/cli" { print $1 }')
   failed=0
   for package in $packages; do
-    command="go test -trimpath -short -timeout 0 -count $count $package"
+    command="go test -trimpath -short -timeout $((3 * count))m -count $count $package"
     output=$(GOGC=800 $command 2>&1) && echo "$output" && continue
     failed=1
     tests=$(sed -n 's/^--- FAIL: \([^ ]*\).*/\1/p' <<<"$output" | sort -u | paste -s -d '|' -)
