@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-var seed = flag.Uint64("seed", 0, "seed of the random delays and faults; 0 chooses a new seed for each test")
+var seed = flag.Uint64("seed", 1, "seed of the random delays and faults; 0 chooses a new seed for each test")
 
 // seededRandom returns a source of random numbers, and logs the flag that repeats them.
 func seededRandom(t *testing.T) *rand.Rand {

@@ -265,7 +265,8 @@ func TestEveryRuleIsBrokenByAWrongSolution(t *testing.T) {
 	}
 }
 
-// Only the stage that must fail runs, because TestReferences already runs the earlier stages.
+// Only the stage that must fail runs. The earlier stages would add minutes, and would mostly test the
+// code that a wrong solution shares with its reference.
 func TestWrongSolutions(t *testing.T) {
 	each(t, *runs, func(t *testing.T, number, file string) {
 		w := readWrongSolution(t, file)
