@@ -56,11 +56,11 @@ func TestLeases_AcquireRenewRelease(t *testing.T) {
 	p.waitForNoText("dialog", "Lock delay")
 	p.saveThemes("acquire")
 	p.click("More options")
-	p.submitDialog("Acquire", fields{"Lease name": "jobs/a+b", "Holder": "zoe", "Time to live": "600", "Lock delay": "1.5", "Value": "10.0.0.7"})
+	p.submitDialog("Acquire", fields{"Lease name": "jobs/a+b", "Holder": "zoe", "Time to live": "600", "Lock delay": "2", "Value": "10.0.0.7"})
 	p.waitForText(leaseRows, "of 600 s")
 	p.waitForText(".details", "10.0.0.7")
 	got := c.readLease("jobs/a+b")
-	if got.Holder != "zoe" || got.Value != "10.0.0.7" || got.LockDelayMillis != 1500 {
+	if got.Holder != "zoe" || got.Value != "10.0.0.7" || got.LockDelayMillis != 2000 {
 		t.Fatalf("the cluster has %+v, want the grant to zoe with its value and its lock delay", got)
 	}
 	p.waitForText(".details .token", fmt.Sprint(got.Token))
