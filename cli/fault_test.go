@@ -224,7 +224,7 @@ func TestFault_StoppingNodeHealsItsFaults(t *testing.T) {
 	x.fault(id, "slow_fsync", "--delay", "1m", "--for", "10m")
 	x.fault(id, "delay", "--delay", "200ms", "--for", "10m")
 	x.fault(id, "cut", "--peers", "clients", "--for", "10m")
-	x.awaitLog(id, "FAULT begins: id=f3") // the fault begins only after the response was sent
+	x.awaitLog(id, `FAULT begins: id=f3 what="cut to and from clients for 10m0s"`) // the fault begins only after the response was sent
 	x.nodes[id].stop(t)
 	if log := x.nodes[id].stderr.String(); strings.Count(log, `why="this node is stopping"`) != 3 || strings.Contains(log, "deadline exceeded") {
 		t.Errorf("the node must heal all three faults, so that no step of the shutdown times out:\n%s", log)

@@ -25,27 +25,6 @@ func (p *process) readUntil(t *testing.T, event string) (s stopwatch.Summary) {
 	return s
 }
 
-// The stopwatch prints each event immediately. A script can therefore wait for "ready", inject a
-// fault, and wait for the outage, as this test does.
-func TestStopwatch_NodeRestart_IsAnOutage(t *testing.T) {
-	t.Parallel()
-	slow := []string{"--heartbeat-timeout", "250ms", "--election-timeout", "250ms"}
-	node := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), slow...)
-	watch := launch(t, node.address, "stopwatch", "--json", "--outages", "1", "--heartbeat-timeout", "250ms")
-	watch.readUntil(t, stopwatch.Ready)
-	node.stop(t)
-	start(t, node.data, node.address, slow...)
-	watch.readUntil(t, stopwatch.Outage)
-	s := watch.readUntil(t, "summary")
-	// A node that starts waits for at least one heartbeat timeout before it leads.
-	if s.Outages != 1 || s.Min < 250 || s.Min != s.Max {
-		t.Errorf("summary %+v, want one outage of at least 250 ms", s)
-	}
-	if code := watch.code(t); code != exitDone {
-		t.Errorf("exit code %d, want %d", code, exitDone)
-	}
-}
-
 // The stopwatch's probes need a majority, so a leader without one does not count as available. The
 // summary reports how long the current gap has lasted.
 func TestStopwatch_NoMajority_IsAnUnendedGap(t *testing.T) {
@@ -103,6 +82,9 @@ func TestStopwatch_DistinguishesCrashFromGracefulStop(t *testing.T) {
 			if want == stopwatch.Outage {
 				if s := watch.readUntil(t, "summary"); s.Outages != 1 || s.Fast != 1 {
 					t.Errorf("summary %+v, want one fast failover", s)
+				}
+				if code := watch.code(t); code != exitDone {
+					t.Errorf("exit code %d, want %d", code, exitDone)
 				}
 			}
 		})

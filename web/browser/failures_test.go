@@ -86,6 +86,10 @@ func TestUI_ReportsTheLossOfTheQuorum(t *testing.T) {
 	followers[0].kill()
 	followers[1].kill()
 	p.waitForStatus("3 of 5 nodes up", "Leader: "+leader.ID)
+	p.waitForNode(followers[0], "Unreachable") // only process control can confirm a crash
+	p.clickOn(".node[data-node=" + followers[0].ID + "]")
+	p.waitForText(".menu", "Requires --lab-control")
+	p.clickOn(".backdrop")
 	followers[2].kill()
 	p.waitForStatus("2 of 5 nodes up", "No quorum")
 	p.waitFor("document.title.startsWith('No quorum')")

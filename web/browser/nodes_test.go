@@ -59,25 +59,6 @@ func TestNodeMenu_ActsOnRealProcesses(t *testing.T) {
 	}
 }
 
-func TestSilentNode_IsCrashedOnlyIfTheProcessControlConfirmsIt(t *testing.T) {
-	for title, start := range map[string]func(testing.TB, int, ...string) *cluster{"Crashed": startScriptCluster, "Unreachable": startCluster} {
-		t.Run(title, func(t *testing.T) {
-			c := start(t, 3, steady...)
-			leader := c.leader()
-			victim := c.others(leader)[0]
-			p := open(t, leader.url)
-			p.waitForNode(victim, "Follower")
-			p.expectDown(victim)
-			victim.kill()
-			p.waitForNode(victim, title)
-			if title == "Unreachable" {
-				p.clickOn(".node[data-node=" + victim.ID + "]")
-				p.waitForText(".menu", "Requires --lab-control")
-			}
-		})
-	}
-}
-
 func TestClusterView_WorksByKeyboard(t *testing.T) {
 	c := startScriptCluster(t, 3, steady...)
 	token := c.acquire("jobs/nightly", "<b>alice</b>")
