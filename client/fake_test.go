@@ -101,7 +101,7 @@ func closeConnection(w http.ResponseWriter) {
 }
 
 // dial returns a client with real connections, whose timeouts outlast the stalls of a busy machine. A
-// test that depends on a timer of the client, such as that of a hedge, uses a [network] in a bubble.
+// test that depends on a timer of the client, such as the hedge timer, uses a [network] in a bubble.
 func dial(t *testing.T, servers ...string) *API {
 	t.Helper()
 	c, err := NewAPI(Config{Servers: servers, Timeout: time.Minute, TryTimeout: time.Minute})
