@@ -389,24 +389,46 @@ func TestCatchUp_SnapshotOutlastsTheTrailingLog_NeedsNoSecondSnapshot(t *testing
 		p.rate.Store(80_000) // The snapshot takes 5 s.
 		defer p.rate.Store(0)
 		n3 := c.Start("n3")
-		write := func(d time.Duration) {
-			for began := time.Now(); time.Since(began) < d; time.Sleep(20 * time.Millisecond) {
-				if _, err := n1.Write(ctx, lease.Write{Register: "r", Value: "v"}); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
-		write(9 * time.Second)
+		writeSteadily(t, n1, 9*time.Second)
 		if behind := n1.Applied().Index - n3.Applied().Index; behind > 10 {
 			t.Errorf("n3 is %d entries behind, want at most 10", behind)
 		}
 
 		c.Crash("n3") // It has caught up, so the leader keeps no entries for it any more.
-		write(5 * time.Second)
+		writeSteadily(t, n1, 5*time.Second)
 		if page, err := n1.Log(0, 1); err != nil || page.Last-page.First > 150 {
 			t.Errorf("the leader keeps the entries from %d to %d (error: %v), want at most 150", page.First, page.Last, err)
 		}
 	})
+}
+
+// With such a timeout, the snapshot is not paced. The leader must still keep the entries that follow it.
+func TestCatchUp_WithLongHeartbeatTimeout_NeedsNoSecondSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &proxy{to: []string{"n3"}}
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			p.options(true).Configure(cfg)
+			cfg.HeartbeatTimeout, cfg.ElectionTimeout = 5*time.Second, 5*time.Second
+		}})
+		n1 := leaveBehind(t, c, 100)
+		p.rate.Store(80_000)
+		defer p.rate.Store(0)
+		n3 := c.Start("n3")
+		writeSteadily(t, n1, 20*time.Second)
+		if behind := n1.Applied().Index - n3.Applied().Index; behind > 50 {
+			t.Errorf("n3 is %d entries behind, want at most 50", behind)
+		}
+	})
+}
+
+// writeSteadily writes up to 50 entries per second.
+func writeSteadily(t *testing.T, leader *cluster.Node, d time.Duration) {
+	t.Helper()
+	for began := time.Now(); time.Since(began) < d; time.Sleep(20 * time.Millisecond) {
+		if _, err := leader.Write(ctx, lease.Write{Register: "r", Value: "v"}); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // mustCatchUp fails unless a follower applies the leader's entries within a limit.
