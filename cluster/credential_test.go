@@ -95,8 +95,8 @@ func TestCredential_ImpersonatingAMember_IsRefused(t *testing.T) {
 		}
 		hello := probe.Hello()
 		listener.Close()
-		if hello.Credential != "" {
-			t.Fatal("a probe reveals the credential")
+		if hello.Credential != "" || hello.Proofs != nil {
+			t.Fatal("a probe reveals the credential or a proof")
 		}
 		c.Crash("n3")
 		c.Stop("n2")

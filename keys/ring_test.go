@@ -88,6 +88,30 @@ func TestRing_NodeCredential_DependsOnTheKeysAlone(t *testing.T) {
 	}
 }
 
+func TestRing_Proofs_DependOnTheAdminKeysAndTheSubject(t *testing.T) {
+	proofs := func(text, subject string) []string {
+		ring, err := Parse([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return ring.Proofs(subject)
+	}
+	file := "ops admin " + sum("ops.1") + "\njob write " + sum("job.2") + "\n"
+	const want = "5d9675c155bc916a585fcbd517651be2" // Nodes of different versions compare the value.
+	if got := proofs(file, "a"); len(got) != 1 || got[0] != want {
+		t.Errorf("the proofs are %v, want only %s", got, want)
+	}
+	if proofs(file, "b")[0] == want {
+		t.Error("another subject has the same proof")
+	}
+	for i := range 100 {
+		file += fmt.Sprintf("user%d admin %s\n", i, sum(fmt.Sprint(i)))
+	}
+	if got := proofs(file, "a"); len(got) != maxProofs || got[0] != want {
+		t.Errorf("101 admin keys have the proofs %v, want %d that begin with %s", got, maxProofs, want)
+	}
+}
+
 func TestParse_LineEndingsAndConcatenatedFiles(t *testing.T) {
 	first, second := "a read "+hash("a.1")+" # a comment", "b read "+hash("b.2")
 	for _, between := range []string{"\r", "\r\n", "\r\n\ufeff"} {

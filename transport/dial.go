@@ -199,7 +199,7 @@ func (t *Transport) handshake(c *conn, to Member, kind byte) (frame, error) {
 	self := t.cfg.Self()
 	self.To = to
 	if kind != kindProbe && t.cfg.Credential != nil { // probes also go to addresses from untrusted sources
-		self.Credential = t.cfg.Credential()
+		self.Credential, self.Proofs = t.cfg.Credential(), nil
 	}
 	preamble, err := newFrame(kind, self)
 	if err != nil {

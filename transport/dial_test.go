@@ -196,3 +196,30 @@ func TestTransport_Dial_FailsIfPeerIsNotANode(t *testing.T) {
 		})
 	})
 }
+
+func TestTransport_Refusal_IsSentBeforeRefusedIsCalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, calls := memory.New(), make(chan Hello)
+		open(t, "n1", m.Host("n1:1"), "n1:1", func(c *Config) {
+			c.Self = func() Hello { return Hello{ID: "n1", Credential: "a", Proofs: []string{"b"}} }
+			c.Admit = func(string, Hello) error { return errors.New("another life") }
+			c.Refused = func(from Hello) { calls <- from }
+		})
+		_, err := open(t, "n2", m.Host("n2:1"), "n2:1").Probe(soon(t), "n1:1")
+		select {
+		case from := <-calls:
+			if from.ID != "n2" {
+				t.Errorf("Refused was called for %q, want n2", from.ID)
+			}
+		case <-time.After(time.Second):
+			t.Error("Refused was not called")
+		}
+		refused, ok := errors.AsType[*RefusedError](err)
+		if !ok {
+			t.Fatalf("while Refused was blocked, the probe returned %v, want a refusal", err)
+		}
+		if h := refused.From; h.Credential != "" || h.Proofs != nil {
+			t.Errorf("the refusal has the hello %+v, want no credential and no proofs", h)
+		}
+	})
+}

@@ -1,0 +1,143 @@
+package cluster_test
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/keys"
+	"leasehold/transport"
+)
+
+// The tests in this file check that two lives find and believe each other.
+
+// A node may exit as soon as it has given way, so the other life must have the response before that.
+func TestLives_NodeThatGivesWay_RespondsFirstAndNamesAllMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSites(t, 3)
+		laterLife := stranger(t, s.Cluster, transport.Hello{
+			ID: "n4", Address: "stranger:1", Incarnation: "x", Founders: map[string]string{"n4": "x"},
+			ClusterID: s.Leader().Status().ClusterID, Running: true, AddressSince: 1000,
+		})
+		defer laterLife.Close()
+		_, err := laterLife.Probe(t.Context(), "n1:8000")
+		refused, ok := errors.AsType[*transport.RefusedError](err)
+		if !ok {
+			t.Fatalf("the probe returned %v, want a refusal", err)
+		}
+		if h := refused.From; !h.Running || !slices.Equal(h.Members, firstSite) {
+			t.Errorf("n1 responded with %+v, want a running node with the members %v", h, firstSite)
+		}
+		s.Until("n1 gives way", func() bool { return s.Node("n1").Err() != nil })
+	})
+}
+
+func TestLives_KeysChangedSinceTheRestore_OldSiteStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var files keyFiles
+		files.set(t, "a", "n1", "n2", "n3", "n4", "n5", "n6")
+		s := newSites(t, 3, files.options().Configure)
+		restored := []string{"n4:8000", "n5:8000", "n6:8000"}
+		s.Net.Partition(firstSite, restored)
+		s.restore(s.backup(), restored, firstSite...)
+		ring, err := keys.Parse(fmt.Appendf(nil, "deploy admin %s\nops admin %s\n", strings.Repeat("b", 64), strings.Repeat("a", 64)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, id := range []string{"n4", "n5", "n6"} {
+			files.byNode.Store(id, ring)
+		}
+		s.Heal()
+		s.mustGrantOnlyAt(restored...)
+	})
+}
+
+// An old site that runs 787b9151 gives way only if the credential of the probe is exactly this hash.
+func TestLives_Probe_KeepsTheProofThatEarlierVersionsCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var files keyFiles
+		ring := files.set(t, "a", "n1")
+		s := newSites(t, 1, files.options().Configure)
+		s.crashFirst()
+		probes := make(chan transport.Hello, 100)
+		old, err := transport.Open(transport.Config{
+			Address: "n1:8000", Network: s.Net.Host("n1:8000"),
+			Self:  func() transport.Hello { return transport.Hello{ID: "n1"} },
+			Admit: func(_ string, from transport.Hello) error { probes <- from; return nil },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer old.Close()
+		s.restore(s.backup(), secondSite[:1], "n1:8000")
+		if len(probes) == 0 {
+			t.Fatal("the old address was not probed")
+		}
+		from := <-probes
+		want := sha256.Sum256([]byte("map[n1:" + from.Incarnation + "]" + ring.NodeCredential()))
+		if from.Credential != fmt.Sprintf("%x", want) {
+			t.Errorf("the probe has the credential %q, want %x", from.Credential, want)
+		}
+	})
+}
+
+// Both machines reboot, and the forgotten machine is faster.
+func TestLives_SingleRestoredNode_RestartsBesideAForgottenNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSites(t, 1)
+		s.crashFirst()
+		s.restore(s.backup(), secondSite[:1], firstSite[0])
+		s.close(secondSite[0])
+		mustAllServe(t, s.Start("n1"))
+		s.open(secondSite[0])
+		s.mustGrantOnlyAt(secondSite[0])
+	})
+}
+
+// The name also leads to the restored cluster and to a stranger. The node that was given the name is lost.
+func TestLives_NameForSeveralSites_IsProbedEverySecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSites(t, 1)
+		s.crashFirst()
+		names := &nameServer{all: []string{"n2.second", "n3.second", "other", "n1"}}
+		s.options = append(s.options, names.options(nil).Configure)
+		s.listen("other:8000", func() transport.Hello {
+			return transport.Hello{ID: "n9", Address: "other:8000", Incarnation: "x", ClusterID: "other", Running: true}
+		})
+		s.restore(s.backup(), secondSite, "all:8000")
+		s.close(secondSite[0])
+		time.Sleep(5 * time.Second)
+		old, err := s.TryStart("n1")
+		time.Sleep(2 * time.Second)
+		if err == nil {
+			err = old.Err()
+		}
+		if !errors.As(err, new(*cluster.ConflictError)) {
+			t.Errorf("after 2 s, the old node has the error %v, want a conflict", err)
+		}
+	})
+}
+
+// The other old addresses drop all packets, so the probes are 1.5 s apart.
+func TestLives_MistakenRestoreAtAWatchedAddress_DoesNotStart(t *testing.T) {
+	for after := time.Millisecond; after < 1500*time.Millisecond; after += 500 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSites(t, 1)
+			s.crashFirst()
+			s.Net.Isolate(firstSite[1])
+			s.restore(s.backup(), secondSite[:1], firstSite[:2]...)
+			time.Sleep(time.Second + after)
+			mistaken := restoreBackup(t, s.backup(), "n1", firstSite[0])
+			if _, err := openStranger(t, s.Cluster, "n1", firstSite[0], mistaken); !errors.As(err, new(*cluster.ConflictError)) {
+				t.Errorf("with a delay of %v, the start returned %v, want a conflict", after, err)
+			}
+			s.mustGrantOnlyAt(secondSite[0])
+		})
+	}
+}
