@@ -18,6 +18,7 @@ import (
 // The tests in this file check that two lives find and believe each other.
 
 // A node may exit as soon as it has given way, so the other life must have the response before that.
+// That response must not report a running node, or the other life might stop too.
 func TestLives_NodeThatGivesWay_RespondsFirstAndNamesAllMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSites(t, 3)
@@ -31,10 +32,32 @@ func TestLives_NodeThatGivesWay_RespondsFirstAndNamesAllMembers(t *testing.T) {
 		if !ok {
 			t.Fatalf("the probe returned %v, want a refusal", err)
 		}
-		if h := refused.From; !h.Running || !slices.Equal(h.Members, firstSite) {
-			t.Errorf("n1 responded with %+v, want a running node with the members %v", h, firstSite)
+		if h := refused.From; h.Running || !slices.Equal(h.Members, firstSite) {
+			t.Errorf("n1 responded with %+v, want a stopping node with the members %v", h, firstSite)
 		}
 		s.Until("n1 gives way", func() bool { return s.Node("n1").Err() != nil })
+	})
+}
+
+// The only voter of the restored cluster may have given way. Then its non-voter must not stop the old site.
+func TestLives_OnlyANonvoterReachesTheOldSite_TheVoterDecides(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSites(t, 3)
+		s.Net.Partition(firstSite, secondSite)
+		s.restore(s.backup(), secondSite[:2], firstSite...)
+		time.Sleep(2 * time.Second)
+		for _, address := range firstSite {
+			s.Net.Heal(secondSite[1], address)
+			s.Net.Heal(address, secondSite[1])
+		}
+		time.Sleep(2 * time.Second)
+		for _, n := range []*cluster.Node{s.Node("n1"), s.Node("n2"), s.Node("n3"), s.nodes[secondSite[1]]} {
+			if err := n.Err(); err != nil {
+				t.Errorf("%s has stopped with %v, want the voter to decide", n.Status().Address, err)
+			}
+		}
+		s.Heal()
+		s.mustGrantOnlyAt(secondSite[0])
 	})
 }
 
