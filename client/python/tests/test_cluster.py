@@ -151,7 +151,7 @@ async def test_first_write_in_an_outage_raises_both_errors(world: World, outage:
         assert isinstance(error, Unavailable) and isinstance(error, OutcomeUnknown)
         assert type(error).__name__ == "OutcomeUnknown"
     await world.session.close()
-    assert now() == pytest.approx(wait + 11)
+    assert now() <= wait + 20.2
 
 
 @on_fake_clock
@@ -187,8 +187,21 @@ async def test_close_releases_the_grant_of_a_first_write_whose_response_is_lost(
     world.script("/v1/requests", (200, [{"holder": "me", "state": "granted", "token": 42}]))
     with pytest.raises(OutcomeUnknown):
         await world.acquire()
+    world.down = {"a"}
+    asyncio.get_running_loop().call_later(8, world.down.clear)
     await world.session.close()
     assert [request.body["token"] for request in world.sent("/v1/release")] == [42]
+
+
+@pytest.mark.parametrize("wait", [0, 5])
+@on_fake_clock
+async def test_close_does_not_wait_if_no_request_was_sent(world: World, wait: float) -> None:
+    world.down = set("abc")
+    with pytest.raises(Unavailable):
+        await world.acquire(wait=wait)
+    failed_at = now()
+    await world.session.close()
+    assert now() == failed_at
 
 
 @on_fake_clock

@@ -28,7 +28,7 @@ import { Renewer } from "./renewer.js";
 import { count, refusalOf, text } from "./response.js";
 import type { Session } from "./session.js";
 import { asksFor, splitSlot } from "./slots.js";
-import { backoff, now, onAbort, Scope, sleep } from "./time.js";
+import { backoff, now, sleep } from "./time.js";
 import { describe } from "./transport.js";
 import type { LeaseInfo } from "./types.js";
 import { type Checker, waitInQueue } from "./wait.js";
@@ -41,8 +41,6 @@ import { type Checker, waitInQueue } from "./wait.js";
 const LOOKUP_PAUSES_MS = [150, 150, 500, 2000, 3000];
 const LOOKUPS_BEFORE_CLOSE = 2;
 const LOOKUP_TIMEOUT_MS = 4000;
-/** How long `close` waits for these lookups if the acquire has not even found the cluster. */
-const BRIEF_CLOSE_MS = 500;
 /** Bounds the memory for abandoned requests. The grant of a forgotten request expires by itself. */
 const MAX_ABANDONED = 1000;
 const RECLAIMED = "this client has reclaimed it";
@@ -89,7 +87,7 @@ export class Acquirer {
         return this.#adopt(confirmed, claim, body, signal);
       } catch (error) {
         const mayBeGranted = grant ?? call.mayHaveArrived;
-        if (mayBeGranted) void this.session.track(this.#withdraw(body, grant, error));
+        if (mayBeGranted) void this.session.track(this.#withdraw(body, grant));
         signal.throwIfAborted();
         if ((grant ?? call.unanswered) && !settlesAcquire(error)) {
           const message = `${name} may have been granted: ${describe(error)}`;
@@ -225,16 +223,8 @@ export class Acquirer {
   }
 
   /** Releases the grant of an abandoned request, if there is or soon will be such a grant. */
-  async #withdraw(
-    body: api.AcquireBody,
-    grant: api.Grant | undefined,
-    cause: unknown,
-  ): Promise<void> {
-    const { cluster, closing } = this.session;
-    using scope = new Scope([this.session.stopped]);
-    const stopped = scope.signal;
-    const stopSoon = () => scope.after(BRIEF_CLOSE_MS, () => scope.abort());
-    if (cause instanceof Unavailable) onAbort(stopped, onAbort(closing, stopSoon));
+  async #withdraw(body: api.AcquireBody, grant: api.Grant | undefined): Promise<void> {
+    const { cluster, closing, stopped } = this.session;
     let failure: unknown; // why the request is not settled yet
     this.#abandon(body);
     for (const [i, pause] of LOOKUP_PAUSES_MS.entries()) {

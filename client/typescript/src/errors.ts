@@ -51,8 +51,7 @@ export class Unavailable extends LeaseholdError {
  * by then, the error is an instance of `Unavailable` too, so test for this class first.
  *
  * If an acquire has made a grant, the client releases that grant in the background or, if the outage
- * lasts, in its next acquire of that name. If the client has not found its cluster, `close` waits only
- * briefly, so the grant may stay until its TTL has passed.
+ * lasts, in its next acquire of that name. `close` waits for that release for up to `timeoutMs`.
  */
 export class OutcomeUnknown extends LeaseholdError {
   override name = "OutcomeUnknown";

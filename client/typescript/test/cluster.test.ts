@@ -289,7 +289,7 @@ for (const [what, rule] of Object.entries(outages)) {
       }
       const failedAt = world.now;
       await world.settle(world.client.close());
-      assert.ok(world.now - failedAt <= 500, `close took ${world.now - failedAt} ms`);
+      assert.ok(world.now - failedAt <= 10_000, `close took ${world.now - failedAt} ms`);
     });
   }
 
@@ -318,8 +318,20 @@ test("a first write that only another cluster may have applied is Unavailable to
 test("close releases the grant of a first write whose responses were all lost", async (t) => {
   const world = new World(t);
   const known = { body: [{ name: "job", holder: "me", token: 9 }] };
-  world.rule = ({ op }) => ({ acquire: "reset" as const, requests: known })[op];
+  world.rule = ({ op, at }) => (at < 18_000 ? "reset" : { requests: known }[op]);
   await assert.rejects(world.settle(world.client.acquire("job")), Unavailable);
   await world.settle(world.client.close());
   assert.equal(world.of("release")[0]?.body.token, 9);
 });
+
+for (const fate of ["refuse", "unreachable"] as const) {
+  test(`close does not wait if no request was sent (${fate})`, async (t) => {
+    const world = new World(t);
+    world.rule = () => fate;
+    const wait = world.client.acquire("job", { waitMs: 5000 });
+    await assert.rejects(world.settle(wait), { name: "Unavailable" });
+    const failedAt = world.now;
+    await world.settle(world.client.close());
+    assert.equal(world.now, failedAt);
+  });
+}

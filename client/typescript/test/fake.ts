@@ -33,8 +33,11 @@ export interface Answer {
   delayMs?: number;
 }
 
-/** "refuse" is a refused connection, "reset" a connection that breaks after the request. */
-export type Fate = Answer | "refuse" | "reset" | "silence";
+/**
+ * "refuse" is a refused connection, "unreachable" a connection that is never established, and "reset"
+ * a connection that breaks after the request.
+ */
+export type Fate = Answer | "refuse" | "unreachable" | "reset" | "silence";
 
 export function problem(status: number, code: string, more: object = {}): Answer {
   return { status, body: { code, detail: `the detail of ${code}`, ...more } };
@@ -135,8 +138,9 @@ export class World {
       }
       const forget = onAbort(signal, () => {
         sent.closedAt = this.now;
-        reject(new Failure(server, "closed", true));
+        reject(new Failure(server, "closed", fate !== "unreachable"));
       });
+      if (fate === "unreachable") return;
       if (fate === "silence") return;
 
       const respond = () => {

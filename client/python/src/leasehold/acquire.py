@@ -152,14 +152,13 @@ class Acquisition:
         try:
             response = await self._negotiate()
             granted = response.result()
-        except BaseException as error:
+        except BaseException:
             # Even an attempt that got a 503 may have left the request in the queue.
             queued = "wait_ms" in self._body and self._request.first_sent_at is not None and response is None
             if self._request.unanswered or queued:
                 self.may_have_grant = True
                 self._session.abandon(self._id, self._name)
-                hopeless = _found_no_cluster(self._session, error)
-                self._session.cleanups.spawn(self._withdraw_briefly() if hopeless else self._withdraw())
+                self._session.cleanups.spawn(self._withdraw())
             raise
         try:
             return await self._keep(response, claim)
@@ -307,14 +306,6 @@ class Acquisition:
         grant.request_id, grant.generation = self._id, field(granted, "generation", grant.token)
         self._session.keep(grant)
         return grant
-
-    async def _withdraw_briefly(self) -> None:
-        """Withdraw, but do not let a closing client wait out a second timeout for a cluster that it has not found."""
-        withdrawal = self._session.helpers.spawn(self._withdraw())
-        closing = self._session.helpers.spawn(self._session.closing.wait())
-        await first_of([withdrawal, closing])
-        closing.cancel()
-        await first_of([withdrawal], now() + min(1, self._session.config.timeout / 4))
 
     async def _withdraw(self) -> None:
         """Release the grant of a failed acquire, if the lookups find one."""

@@ -46,8 +46,7 @@ class OutcomeUnknown(LeaseholdError):
     apart, handle OutcomeUnknown first.
 
     If an acquire has made a grant, the client releases that grant in the background or, if the outage lasts, in
-    its next acquire of that name. If the client has not reached its cluster, `close` waits only briefly, so the
-    grant may stay until its TTL ends.
+    its next acquire of that name. `close` waits for that release for up to `timeout`.
     """
 
 
