@@ -91,3 +91,10 @@ def test_durations_are_rounded_up_to_milliseconds():
 def test_errors_survive_pickling():
     error = pickle.loads(pickle.dumps(leasehold.NotAcquired("taken", code="held", holder="bob", retry_after=2)))
     assert (str(error), error.code, error.holder, error.retry_after) == ("taken", "held", "bob", 2)
+
+
+@pytest.mark.parametrize(("host", "used"), [("caf\udce9", "caf"), ("a\tb\n", "ab"), ("café", "café")])
+def test_default_holder_is_valid_for_any_host_name(monkeypatch: pytest.MonkeyPatch, host: str, used: str) -> None:
+    monkeypatch.setattr("socket.gethostname", lambda: host)
+    with leasehold.Client() as client:
+        assert client.holder.startswith(f"{used}-")

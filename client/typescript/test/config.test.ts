@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { syncBuiltinESMExports } from "node:module";
+import os from "node:os";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { readConfig } from "../src/config.js";
@@ -76,4 +78,14 @@ test("the key appears in no object and no error", async (t) => {
   const error = await world.settle(world.client.acquire("b")).catch((e: unknown) => e);
   assert.ok(error instanceof Denied);
   assert.doesNotMatch(inspect([world.client, lease, error], true, 20), /secret/);
+});
+
+test("the default holder is valid for any host name", (t) => {
+  const { mock } = t.mock.method(os, "hostname", () => "café\t1\n");
+  syncBuiltinESMExports();
+  t.after(() => {
+    mock.restore();
+    syncBuiltinESMExports();
+  });
+  assert.match(readConfig({}, {}).holder, /^café1-/);
 });

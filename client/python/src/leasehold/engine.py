@@ -50,7 +50,8 @@ class Engine:
 
     def reset(self) -> None:
         """Create the state that belongs to one process."""
-        self.holder = self.config.holder or f"{socket.gethostname()[:64]}-{os.getpid()}-{secrets.token_hex(6)}"
+        host = "".join(filter(str.isprintable, socket.gethostname()[:64]))  # a host name may contain any bytes
+        self.holder = self.config.holder or f"{host}-{os.getpid()}-{secrets.token_hex(6)}"
         self._locks: dict[str, threading.RLock] = {}
         self._threads: Threads | None = None
 
