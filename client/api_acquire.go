@@ -91,7 +91,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 			return body
 		}
 	}
-	var afters []func(index uint64)
+	var afters []func(index uint64, err error)
 	if a.Reclaim {
 		names := []string{a.Name}
 		if a.Slots != 0 { // the token decides which of the slots ends
@@ -106,7 +106,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	}
 	g, err := call[wire.Grant](ctx, api, r)
 	for _, after := range afters {
-		after(g.Token) // the same log entry ends the old grant and makes the new grant
+		after(g.Token, err) // the same log entry ends the old grant and makes the new grant
 	}
 	api.sawGrant(g.Name, g.ClusterID, g.Token)
 	api.sawRefusal(a.Name, err)

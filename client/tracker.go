@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,21 +22,24 @@ import (
 // tracker updates the claim and then looks for the lease, whereas [Client.adopt] adds the lease and
 // then reads the claim. At least one of the two therefore sees the other. A move to another cluster
 // works in the same way, with the pin's count of moves in place of the claim.
+//
+// A request to end a grant also keeps the claim open, because a later Keep may overtake that request.
 type leaseTracker struct{ client *Client }
 
-func (t leaseTracker) beforeEnding(e ending, holder string) (after func(index uint64)) {
+func (t leaseTracker) beforeEnding(e ending, holder string) (after func(index uint64, err error)) {
 	c := t.client
 	if holder != "" && holder != c.holder {
-		return func(uint64) {}
+		return func(uint64, error) {}
 	}
-	c.claims.addRequest(e)
+	done := c.claims.addRequest(e)
 	l := c.ownLease(e.name, e.token)
 	if l == nil {
-		return func(uint64) {}
+		return func(_ uint64, err error) { done(err) }
 	}
 	lost := e.lossOf(l)
 	l.end(lost)
-	return func(index uint64) {
+	return func(index uint64, err error) {
+		done(err)
 		switch e.index = index; {
 		case index == 0:
 			l.endingFailed()
@@ -45,17 +49,19 @@ func (t leaseTracker) beforeEnding(e ending, holder string) (after func(index ui
 	}
 }
 
-func (t leaseTracker) beforeRelease(cluster string, release wire.ReleaseRequest) {
-	if c := t.client; release.Holder == c.holder {
-		e := ending{
-			name: release.Name, cluster: cmp.Or(cluster, c.api.pin.clusterID()), token: release.Token,
-			detail: "this client has sent a release of the grant",
-		}
-		c.claims.addRequest(e)
+func (t leaseTracker) beforeRelease(cluster string, release wire.ReleaseRequest) (after func(error)) {
+	c := t.client
+	if release.Holder != c.holder {
+		return func(error) {}
 	}
-	if l := t.client.ownLease(release.Name, release.Token); l != nil && l.Holder() == release.Holder && (cluster == "" || cluster == l.clusterID) {
+	after = c.claims.addRequest(ending{
+		name: release.Name, cluster: cmp.Or(cluster, c.api.pin.clusterID()), token: release.Token,
+		detail: "this client has sent a release of the grant",
+	})
+	if l := c.ownLease(release.Name, release.Token); l != nil && (cluster == "" || cluster == l.clusterID) {
 		l.end(ErrReleased)
 	}
+	return after
 }
 
 func (t leaseTracker) renewIfTracked(ctx context.Context, renew wire.RenewRequest) (g wire.Grant, tracked bool, err error) {
@@ -132,8 +138,8 @@ func lostToNewer(l *Lease, token uint64) *LostError {
 	return &LostError{Name: l.name, Token: l.token, Detail: fmt.Sprintf("the lease was granted again, with token %d", token)}
 }
 
-// claim is what a client has learned about a name while calls are obtaining a lease of that name, or
-// one of its slots.
+// claim is what a client has learned about a name while calls are obtaining or ending a lease of that
+// name, or one of its slots.
 type claim struct {
 	calls     int
 	ended     map[scope]ending    // the sign with the highest token
@@ -182,12 +188,21 @@ func (all *claims) update(name string, do func(*claim)) {
 	}
 }
 
-// addRequest records that the client is about to send a request that ends a grant.
-func (all *claims) addRequest(e ending) {
+// addRequest records that the client is about to send a request that ends a grant. The claim stays open
+// until done receives the result, and for two more minutes if the request may still be in the network.
+func (all *claims) addRequest(e ending) (done func(error)) {
+	closeClaim := all.open(e.name)
 	all.update(e.name, func(k *claim) {
 		requests := append(k.requested[e.name], e)
 		k.requested[e.name] = requests[max(len(requests)-maxRequested, 0):]
 	})
+	return func(err error) {
+		if errors.Is(err, ErrUnknown) {
+			time.AfterFunc(2*time.Minute, closeClaim)
+			return
+		}
+		closeClaim()
+	}
 }
 
 // check returns the loss of a new lease if its grant has ended since the claim was opened.

@@ -258,6 +258,41 @@ func TestKeep_DoesNotHoldAGrantThatItsClientEndsConcurrently(t *testing.T) {
 	}
 }
 
+// A request without a response may be applied at any moment, even after its call has returned.
+func TestKeep_RefusesAGrantThatAnEarlierRequestMayStillEnd(t *testing.T) {
+	for kind, end := range map[string]func(context.Context, *client.API, uint64){
+		"release": func(ctx context.Context, api *client.API, token uint64) {
+			_, _ = api.Release(ctx, wire.ReleaseRequest{Name: "x", Holder: "a", Token: token})
+		},
+		"revoke": func(ctx context.Context, api *client.API, token uint64) {
+			_, _ = api.Revoke(ctx, wire.RevokeRequest{Name: "x", Token: token, Reason: "test"})
+		},
+		"reclaim": func(ctx context.Context, api *client.API, token uint64) {
+			_, _ = api.Acquire(ctx, wire.AcquireRequest{Name: "x", Holder: "a", TTLMillis: 1000, Reclaim: true, ReclaimToken: token})
+		},
+	} {
+		for after, want := range map[time.Duration]error{time.Second: client.ErrLost, time.Minute: client.ErrLost, 5 * time.Minute: nil} {
+			synctest.Test(t, func(t *testing.T) {
+				var losing atomic.Bool
+				c := interceptedClient(t, clienttest.NewServer(t), nil, func(r *http.Request, _ string, pass func() (*http.Response, error)) (*http.Response, error) {
+					if losing.Load() && r.URL.Path != "/v1/renew" {
+						return nil, io.ErrUnexpectedEOF
+					}
+					return pass()
+				})
+				first := holdForAnHour(t, c, "x")
+				losing.Store(true)
+				go end(t.Context(), c.API(), first.Token())
+				time.Sleep(after)
+				if _, err := c.Keep(t.Context(), "x", first.Token()); !errors.Is(err, want) {
+					t.Errorf("%v after a %s without a response, Keep returned %v, want %v", after, kind, err, want)
+				}
+				losing.Store(false)
+			})
+		}
+	}
+}
+
 // The client revokes a grant before the response to its acquire has arrived.
 func TestAcquire_DoesNotMissARevokeOfItsOwnClient(t *testing.T) {
 	for _, tt := range []struct{ knowsCluster, releasesOlderGrant bool }{{false, false}, {true, true}} {
