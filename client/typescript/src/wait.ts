@@ -9,7 +9,8 @@
 //
 //   - The lease is granted. The first copy that reports the grant counts, and a check never does.
 //   - The older copy fails or is refused. The latest copy takes over.
-//   - The latest copy or its check fails. The caller retries while the older copy stays open.
+//   - The latest copy fails. The caller retries while the older copy stays open.
+//   - A check fails, perhaps at another node. The caller retries, and the latest copy overlaps too.
 //   - A check is late, and another server leads. The request then waits at both (see attempts.ts).
 
 import * as api from "./api.js";
@@ -20,7 +21,7 @@ import { identityOf, PROBE_TIMEOUT_MS } from "./pin.js";
 import { count } from "./response.js";
 import type { Session } from "./session.js";
 import { now, onAbort, Scope, sleep, waitFor } from "./time.js";
-import { describe, type HttpResponse } from "./transport.js";
+import { describe, Failure, type HttpResponse } from "./transport.js";
 
 const OVERLAP_MS = 5000;
 /** With the timeout of a probe, this is less than the 5 s for which a new leader keeps a position. */
@@ -62,14 +63,21 @@ export async function waitInQueue(
     const checker =
       checkers.get(server) ?? new Checker(session, server, () => checkers.delete(server));
     checkers.set(server, checker);
+    let wasSent = false;
+    let failure: Failure | undefined;
     checker.monitor(waiter, attempt.signal, expect).catch((error: unknown) => {
-      attempt.abort(new Error(`the health check failed (${describe(error)})`));
+      const reason = `the health check failed (${describe(error)})`;
+      const isForeign = error instanceof Failure && error.advice.isForeign;
+      if (!wasSent || isForeign) return attempt.abort(new Error(reason));
+      failure = new Failure(server, reason, true);
+      waiter.doubt.abort();
     });
 
     for (;;) {
       const left = Math.max(Math.ceil(waitUntil - now()), 1);
       const waitMs = Math.min(left, limit);
       const request = api.acquire({ ...body, wait_ms: waitMs });
+      request.onSent = () => (wasSent = true);
       const copy = new Scope([copies.signal]);
       const detach = onAbort(attempt.signal, () => copy.abort(attempt.signal.reason));
       const reply = cluster
@@ -81,6 +89,7 @@ export async function waitInQueue(
       detach();
       copy.after(overlap, () => copy.abort());
       reply.then(onOlderGrant, () => undefined);
+      if (failure) throw failure;
       call.mayHaveArrived = cluster.pin.doubt;
       call.unanswered ||= waiter.doubt.signal.aborted;
       waiter.sentAt = now();
