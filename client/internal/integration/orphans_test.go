@@ -174,6 +174,24 @@ func TestOrphan_DoesNotBlockItsClientIfTheSweeperIsFaster(t *testing.T) {
 	}
 }
 
+func TestOrphan_IsStillReleasedAfterKeepHasRefusedIt(t *testing.T) {
+	for _, wait := range []time.Duration{0, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			o := &outage{status: http.StatusGatewayTimeout, code: "outcome_unknown"}
+			c := interceptedClient(t, clienttest.NewServer(t), nil, o.intercept)
+			first := holdForAnHour(t, c, "x")
+			_ = first.Release()
+			o.down.Store(false)
+			if _, err := c.Keep(t.Context(), "x", first.Token()); !errors.Is(err, client.ErrLost) {
+				t.Fatalf("Keep returned %v, want ErrLost", err)
+			}
+			if _, err := c.Acquire(t.Context(), "x", client.AcquireOptions{Wait: wait}); err != nil {
+				t.Errorf("the next Acquire, with a wait of %v, failed: %v", wait, err)
+			}
+		})
+	}
+}
+
 func TestOrphan_IsNotReleasedOnceItIsKeptAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := noLeader()
