@@ -51,13 +51,13 @@ export async function waitInQueue(
   const { cluster, maxRequestWaitMs: limit } = session;
   const overlap = Math.min(OVERLAP_MS, limit / 2);
   using copies = new Scope([call.signal]);
-  let olderGrant: Reply<api.Grant> | undefined;
-  const onOlderGrant = (reply: Reply<api.Grant>) => {
-    olderGrant = reply;
+  let olderGrant: { server: string; reply: Reply<api.Grant> } | undefined;
+  const onOlderGrant = (server: string, reply: Reply<api.Grant>) => {
+    olderGrant = { server, reply };
     copies.abort();
   };
 
-  return await cluster.retry(call, async (server, signal, expect) => {
+  const granted = await cluster.retry(call, async (server, signal, expect) => {
     using attempt = new Scope([signal]);
     const waiter: Waiter = { body, term: 0, sentAt: now(), doubt: new AbortController() };
     const checker =
@@ -84,11 +84,11 @@ export async function waitInQueue(
         .exchange(server, request, copy.signal, waitMs + ATTEMPT_TIMEOUT_MS)
         .finally(() => copy[Symbol.dispose]());
       await waitFor(reply, waiter.doubt.signal, left > limit ? now() + limit - overlap : Infinity);
-      if (copy.signal.aborted) return olderGrant ?? (await reply);
+      if (copy.signal.aborted) return olderGrant?.reply ?? (await reply);
 
       detach();
       copy.after(overlap, () => copy.abort());
-      reply.then(onOlderGrant, () => undefined);
+      reply.then((grant) => onOlderGrant(server, grant)).catch(() => undefined);
       if (failure) throw failure;
       call.mayHaveArrived = cluster.pin.doubt;
       call.unanswered ||= waiter.doubt.signal.aborted;
@@ -96,6 +96,8 @@ export async function waitInQueue(
       waiter.doubt = new AbortController();
     }
   });
+  if (olderGrant) cluster.finder.prefer(olderGrant.server); // the latest server may be silent
+  return granted;
 }
 
 /**

@@ -485,3 +485,16 @@ for (const fate of ["silence", "reset"] as const) {
     assert.ok(first.closedAt - second.at > 4900, `the first copy ended at ${first.closedAt} ms`);
   });
 }
+
+test("a grant on an older copy is confirmed at the server of that copy", async (t) => {
+  const world = new World(t);
+  await world.settle(world.client.acquire("first", { ttlMs: 3_600_000 }));
+  world.rule = (request) => {
+    if (request.host !== "a" || request.op === "requests") return "silence";
+    return { ...world.success(request), delayMs: Math.max(4000 - world.now, 0) };
+  };
+  await world.settle(world.client.acquire("job", { waitMs: 60_000 }));
+  const hosts = (op: string) => world.of(op).map(({ host }) => host);
+  assert.ok(hosts("acquire").includes("b"), "the wait has not moved to the next server");
+  assert.deepEqual(hosts("renew"), ["a"]);
+});
