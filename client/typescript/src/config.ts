@@ -26,11 +26,11 @@ function invalid(message: string): InvalidArgument {
 
 export function readConfig(options: ClientOptions, env = process.env): Config {
   checkOptions(options, "servers holder key tls timeoutMs maxRequestWaitMs onError");
-  const host = hostname().replace(/[\p{C}\p{Z}]/gu, ""); // a host name may contain any bytes
+  const host = () => hostname().replace(/[\p{C}\p{Z}]/gu, ""); // a host name may contain any bytes
   const {
     tls = readCaFile(env.LEASEHOLD_CA),
     servers = env.LEASEHOLD_SERVER?.trim() ? env.LEASEHOLD_SERVER : DEFAULT_SERVERS,
-    holder = `${host.slice(0, 64)}-${process.pid}-${randomBytes(6).toString("hex")}`,
+    holder = `${host().slice(0, 64)}-${process.pid}-${randomBytes(6).toString("hex")}`,
     key = env.LEASEHOLD_KEY ?? "",
     timeoutMs = 10_000,
     maxRequestWaitMs = 600_000,

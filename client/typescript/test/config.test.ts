@@ -89,3 +89,13 @@ test("the default holder is valid for any host name", (t) => {
   });
   assert.match(readConfig({}, {}).holder, /^café1-/);
 });
+
+test("a client with its own holder does not read the host name", (t) => {
+  const { mock } = t.mock.method(os, "hostname", () => assert.fail("the host name was read"));
+  syncBuiltinESMExports();
+  t.after(() => {
+    mock.restore();
+    syncBuiltinESMExports();
+  });
+  assert.equal(readConfig({ holder: "me" }, {}).holder, "me");
+});
