@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -24,20 +26,24 @@ func TestLease_SetValueAndRefresh_DelayedAttemptUndoesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		leader := clustertest.AddressOf(c.Leader().ID())
-		delayFirstAttempt := func(change func() error) {
+		delayFirstAttempt := func(change func(context.Context) error) {
 			t.Helper()
-			c.Net.Delay("a:1", leader, 8*time.Second)
-			time.AfterFunc(100*time.Millisecond, func() { c.Net.Delay("a:1", leader, 0) })
+			delay := sync.OnceFunc(func() {
+				c.Net.Delay("a:1", leader, 8*time.Second)
+				time.AfterFunc(100*time.Millisecond, func() { c.Net.Delay("a:1", leader, 0) })
+			})
+			// The attempt must have its connection first, or the delay may hit a dial instead of the request.
+			ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { delay() }})
 			begun := time.Now()
-			if err := change(); err != nil || time.Since(begun) < time.Second {
+			if err := change(ctx); err != nil || time.Since(begun) < time.Second {
 				t.Errorf("inconclusive: the change returned %v after %v, want success after a delay of at least 1s", err, time.Since(begun))
 			}
 		}
-		delayFirstAttempt(func() error { return l.SetValue(t.Context(), "old") })
+		delayFirstAttempt(func(ctx context.Context) error { return l.SetValue(ctx, "old") })
 		if err := l.SetValue(t.Context(), "new"); err != nil {
 			t.Error(err)
 		}
-		delayFirstAttempt(func() error { return l.Refresh(t.Context(), 2*time.Second) })
+		delayFirstAttempt(func(ctx context.Context) error { return l.Refresh(ctx, 2*time.Second) })
 		if err := l.Refresh(t.Context(), 30*time.Second); err != nil {
 			t.Error(err)
 		}
