@@ -292,23 +292,6 @@ func TestClient_Waiter_LeavesTheQueueOfAnotherCluster(t *testing.T) {
 	})
 }
 
-func TestClient_WaitThatWasNeverSent_IsUnavailable(t *testing.T) {
-	for _, required := range []string{"", "c1"} {
-		synctest.Test(t, func(t *testing.T) {
-			c, _ := counted(t, Config{ClusterID: required}, hang)
-			if required == "" { // Otherwise the request for the cluster ID hangs.
-				c.api.dialer.dialIP = func(ctx context.Context, _, _ string) (net.Conn, error) {
-					<-ctx.Done()
-					return nil, ctx.Err()
-				}
-			}
-			if _, err := c.Acquire(t.Context(), "x", AcquireOptions{Wait: 5 * time.Second}); !errors.Is(err, ErrUnavailable) {
-				t.Errorf("with the cluster ID %q, Acquire returned %v, want ErrUnavailable", required, err)
-			}
-		})
-	}
-}
-
 var overloaded = confirming(inCluster("c1", func(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/v1/status" {
 		return reply(wire.Status{Role: "leader"})

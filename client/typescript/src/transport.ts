@@ -12,8 +12,6 @@ export interface HttpRequest {
   /** A request with a body is a POST, and may change something. Any other request is a GET. */
   body?: object;
   headers?: Record<string, string>;
-  /** Is called as soon as the request may have been sent. */
-  onSent?: () => void;
 }
 
 export interface HttpResponse {
@@ -103,12 +101,8 @@ export class Transport {
       });
       outgoing.on("socket", (socket) => {
         socket.unref();
-        const onConnected = () => {
-          connected = true;
-          request.onSent?.();
-        };
-        if (outgoing.reusedSocket || !secure) onConnected();
-        else socket.once("secureConnect", onConnected);
+        if (outgoing.reusedSocket || !secure) connected = true;
+        else socket.once("secureConnect", () => (connected = true));
       });
       outgoing.on("response", (incoming) => {
         this.#heardAt.set(server, now());
