@@ -49,12 +49,19 @@ func (s *Server) beginFault(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	if f.Touches(faults.Clients, faults.Out) {
-		// The fault would also block this response, so start it after the response is sent.
-		return response{body: faultOf(a), after: func() { s.lab.Start(a) }}, nil
-	}
+	// The fault must be active before the client learns of it, but must not block this response.
+	c.exemptWrites(a)
 	s.lab.Start(a)
-	return response{body: faultOf(a)}, nil
+	return response{body: faultOf(a), after: func() { c.exemptWrites(nil) }}, nil
+}
+
+// exemptWrites lets the responses on the call's connection bypass a fault. A nil fault ends that.
+func (c *call) exemptWrites(fault *lab.Active) {
+	if conn, ok := c.r.Context().Value(connKey{}).(*clientConn); ok {
+		if link, ok := conn.Conn.(interface{ ExemptWrites(*lab.Active) }); ok {
+			link.ExemptWrites(fault)
+		}
+	}
 }
 
 func (s *Server) healFault(c *call) (response, error) {

@@ -18,11 +18,6 @@ func (s *Server) enableLab(injector *lab.Injector) {
 	respond := s.respond
 	s.respond = func(w http.ResponseWriter, c *call, resp response, err error) {
 		if dropsReply(injector, c.r, err) {
-			// A node cannot know that the network has lost a response, so it continues as if the
-			// response had been sent.
-			if resp.after != nil {
-				resp.after()
-			}
 			panic(http.ErrAbortHandler) // closes the connection
 		}
 		w.Header().Set("Date", injector.WallTime().UTC().Format(http.TimeFormat))

@@ -69,7 +69,7 @@ func (s *Server) setLogLevel(c *call) (response, error) {
 		body: wire.LogLevel{Node: s.nodeID, Level: r.Level, ForMillis: r.ForMillis, Then: s.level.normalLevel(s.log).String()},
 		// Change the level last, because the new level might suppress the log line that records who
 		// changed it.
-		after: func() {
+		before: func() {
 			s.level.set(s.log, hclog.LevelFromString(r.Level), time.Duration(r.ForMillis)*time.Millisecond)
 		},
 	}, nil

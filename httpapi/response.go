@@ -25,7 +25,10 @@ type response struct {
 	contentType string // Content-Type; optional for text and stream, and ignored for body
 	retained    int    // number of bytes that encode keeps in memory until it returns
 
-	// after, if set, is called once the response has been flushed or the write has failed.
+	// before, if set, is called once the request has been logged, and before the response is sent.
+	before func()
+	// after, if set, is called once the response has been flushed or the write has failed. The client
+	// may have sent its next request by then, so the effect of a request must not depend on after.
 	after func()
 }
 

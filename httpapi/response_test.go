@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"strings"
 	"testing"
@@ -264,4 +265,37 @@ func TestConfig_Validate(t *testing.T) {
 	if got := decode.MillisBounds(1500*time.Microsecond, 3999*time.Microsecond); got != want {
 		t.Errorf("bounds are %v, want %v", got, want)
 	}
+}
+
+// observedWriter calls observe when the response begins.
+type observedWriter struct {
+	http.ResponseWriter
+	observe func()
+}
+
+func (w observedWriter) WriteHeader(status int) {
+	w.observe()
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// A client may send its next request on another connection as soon as it has the response.
+func TestResponse_AcknowledgedChangeIsAlreadyInEffect(t *testing.T) {
+	checkLab(t, func(t *testing.T, x *labNodes) {
+		s := newServer(t, x.Leader())
+		s.enableLab(x.Lab(x.Leader().ID()))
+		for _, tc := range []struct {
+			path, body string
+			inEffect   func() bool
+		}{
+			{"/v1/faults", `{"fault":"cut","peers":["clients"],"duration_ms":3000}`, func() bool { return !s.lab.Empty() }},
+			{"/v1/log-level", `{"level":"error","for_ms":1000}`, func() bool { return !s.log.IsWarn() }},
+		} {
+			wasInEffect, w := false, httptest.NewRecorder()
+			observed := observedWriter{w, func() { wasInEffect = tc.inEffect() }}
+			s.ServeHTTP(observed, httptest.NewRequest("POST", tc.path, strings.NewReader(tc.body)))
+			if w.Code != http.StatusOK || !wasInEffect {
+				t.Errorf("POST %s: got %d, and the change was in effect: %v; want 200 and true", tc.path, w.Code, wasInEffect)
+			}
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"leasehold/certs"
 	"leasehold/faults"
+	"leasehold/faults/lab"
 	"leasehold/transport/faulty"
 )
 
@@ -74,6 +75,13 @@ func (c *conn) setIncomingPeer(ctx context.Context, peer string) error {
 		return err
 	}
 	return c.SetDeadline(time.Now().Add(handshakeTimeout))
+}
+
+// ExemptWrites calls [faulty.Conn.ExemptWrites]. It does nothing outside lab mode.
+func (c *conn) ExemptWrites(fault *lab.Active) {
+	if c.faulty != nil {
+		c.faulty.ExemptWrites(fault)
+	}
 }
 
 func (c *conn) Read(p []byte) (int, error) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leasehold/faults"
+	"leasehold/faults/lab"
 )
 
 // closeTimeout limits a pending write after Close, so that a peer that does not read cannot keep
@@ -45,6 +46,8 @@ type Conn struct {
 	hasPeer bool       // SetPeer was called
 	peer    string     // the peer's node ID, or empty if it is unknown
 
+	exemptFrom *lab.Active // a fault that does not affect writes, or nil
+
 	in, out            queue
 	receiving, sending bool // whether the receive and send goroutines are running
 	direct             int  // writes in flight that bypass the queue
@@ -68,6 +71,14 @@ func (c *Conn) SetPeer(id string) {
 	c.hasPeer, c.peer = true, id
 }
 
+// ExemptWrites lets writes bypass a fault, unless another fault holds them back. A nil fault ends
+// the exemption.
+func (c *Conn) ExemptWrites(fault *lab.Active) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.exemptFrom = fault
+}
+
 func (c *Conn) wake() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,8 +90,10 @@ func (c *Conn) faultyLocked(d faults.Direction) bool {
 	if !c.hasPeer || c.links.injector.Empty() {
 		return false
 	}
-	for range c.links.injector.OnLink(c.peer, d) {
-		return true
+	for fault := range c.links.injector.OnLink(c.peer, d) {
+		if d != faults.Out || fault != c.exemptFrom {
+			return true
+		}
 	}
 	return false
 }
