@@ -163,6 +163,12 @@ func (p *clusterPin) lastOrigin(server string) origin {
 	return p.origins[server]
 }
 
+// admits reports whether a server may receive requests, judging by the origin that it reported last.
+func (p *clusterPin) admits(server string) bool {
+	last := p.lastOrigin(server)
+	return p.refusal(server, last) == nil && (p.required == "" || last.cluster == p.required)
+}
+
 // checkOrigin returns an error unless a response comes from the pinned cluster. If the decision
 // needs a vote or a member probe, checkOrigin waits for it.
 func (api *API) checkOrigin(ctx context.Context, server string, from origin) *Error {

@@ -292,6 +292,45 @@ func TestClient_Waiter_LeavesTheQueueOfAnotherCluster(t *testing.T) {
 	})
 }
 
+func TestClient_WaitThatWasNeverSent_IsUnavailable(t *testing.T) {
+	for _, required := range []string{"", "c1"} {
+		synctest.Test(t, func(t *testing.T) {
+			c, _ := counted(t, Config{ClusterID: required}, hang)
+			if required == "" { // Otherwise the request for the cluster ID hangs.
+				c.api.dialer.dialIP = func(ctx context.Context, _, _ string) (net.Conn, error) {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+			}
+			if _, err := c.Acquire(t.Context(), "x", AcquireOptions{Wait: 5 * time.Second}); !errors.Is(err, ErrUnavailable) {
+				t.Errorf("with the cluster ID %q, Acquire returned %v, want ErrUnavailable", required, err)
+			}
+		})
+	}
+}
+
+func TestClient_ChecksThatFailQuickly_DoNotAccumulateConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent, open atomic.Int64
+		node := func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path != "/v1/acquire" {
+				return refuse(r)
+			}
+			sent.Add(1)
+			open.Add(1)
+			defer open.Add(-1)
+			return hang(r)
+		}
+		api := network{"a:1": node}.client(t, Config{Servers: []string{"a:1"}})
+		go api.Acquire(t.Context(), wire.AcquireRequest{Name: "x", Holder: "h", TTLMillis: 1000, WaitMillis: 60_000})
+		time.Sleep(5 * time.Second)
+		synctest.Wait()
+		if sent.Load() < 5 || open.Load() > 1 {
+			t.Errorf("%d of %d copies are open, want at most 1 of at least 5", open.Load(), sent.Load())
+		}
+	})
+}
+
 var overloaded = confirming(inCluster("c1", func(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/v1/status" {
 		return reply(wire.Status{Role: "leader"})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"net/http/httptrace"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,8 +43,10 @@ import (
 //     the limit, like any other retry.
 //   - The server fails its health check just as the next connection is due. The check covers the
 //     whole exchange, so that connection cannot begin a new check and prolong the wait.
-//   - A health check raises a doubt; see waitcheck.go. The exchange fails, so that the call sends the
+//   - A health check fails or raises a doubt; see waitcheck.go. The exchange fails, so that the call sends the
 //     request again. But its connections stay open for the overlap, because they may hold the position.
+//     They cannot hold it if nothing was sent, or if the server belongs to another cluster. An exchange
+//     that fails within queueingTime is closed too, so that quick failures do not accumulate connections.
 //     Responses other than a grant are ignored. The call closes these connections when it ends, and
 //     waits for their goroutines.
 //   - Another exchange of the call receives the grant. All exchanges end and return that grant, which
@@ -93,7 +96,8 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 	if deadline, ok := ctx.Deadline(); ok { // A vote needs the deadline, but ctx must end first.
 		call, release = context.WithDeadline(call, deadline.Add(minProbePause))
 	}
-	open, closeConns := context.WithCancelCause(call)
+	var conn connTrace
+	open, closeConns := context.WithCancelCause(httptrace.WithClientTrace(call, conn.trace()))
 	checking, stopChecks := context.WithCancel(ctx)
 	result := make(chan outcome, 1)
 	r.waitState.exchanges.Go(func() {
@@ -109,7 +113,9 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 		result <- o
 	})
 	err := api.monitor(checking, server, r)
-	if err == errInDoubt {
+	mayBeQueued := !conn.neverConnected(err, api.tracesConns) && api.pin.admits(server)
+	hasLasted := time.Since(begun) >= queueingTime
+	if err == errInDoubt || err == errUnhealthy && mayBeQueued && hasLasted {
 		time.AfterFunc(overlap, func() { closeConns(err) })
 		return lostResponse(server, r, err)
 	}

@@ -180,3 +180,17 @@ func TestWaiter_WhoseConnectionFallsSilent_LearnsOfItsGrant(t *testing.T) {
 		s.mustTakeOver(5 * time.Second)
 	})
 }
+
+func TestWaiter_WhoseCheckReachesAFrozenFollower_KeepsItsPosition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStandbys(t, true)
+		s.targets[1] = frozenNode
+		s.start(1, false)
+		want := s.queue(s.cluster.Leader())
+		time.Sleep(20 * time.Second)
+		if got := s.queue(s.cluster.Leader()); !slices.Equal(got, want) {
+			t.Errorf("the queue is %v, want %v", got, want)
+		}
+		s.mustTakeOver(time.Second)
+	})
+}

@@ -142,7 +142,7 @@ async def test_proxy_that_blocks_lookups_does_not_hide_a_frozen_node(world: Worl
     await start_waiters(world)
     world.handlers["/livez"] = silence
     await asyncio.sleep(4)
-    assert world.sent("/v1/acquire")[0].closed_at is not None
+    assert [copy.node for copy in world.sent("/v1/acquire")] == ["a", "b"]
 
 
 @pytest.mark.parametrize("failure", [problem(503, "overloaded"), problem(503, "no_leader"), Failure("broken")])
@@ -174,3 +174,28 @@ async def test_wait_at_a_frozen_cluster_is_reported_and_has_an_unknown_outcome(w
         await world.acquire(wait=30)
     assert now() == pytest.approx(40)
     assert sum("still retrying /v1/acquire" in warning for warning in world.warnings) >= 4
+
+
+@pytest.mark.parametrize("frozen", [True, False])
+@on_fake_clock
+async def test_copy_whose_check_fails_overlaps_with_the_next_copy(world: World, frozen: bool) -> None:
+    world.connect("a:1")
+    world.script("/v1/requests", None, Failure("broken"))
+    if frozen:
+        world.handlers["/v1/requests"] = lambda check: silence() if check.at < 1 else asyncio.sleep(0)
+    await start_waiters(world)
+    await asyncio.sleep(30)
+    first, second = world.sent("/v1/acquire")
+    assert first.closed_at == pytest.approx(second.at + 5, abs=0.1)
+    assert second.closed_at is None
+
+
+@on_fake_clock
+async def test_checks_that_fail_quickly_do_not_accumulate_connections(world: World) -> None:
+    world.connect("a:1")
+    world.script("/v1/requests", *[Failure("broken")] * 100)
+    await start_waiters(world)
+    await asyncio.sleep(10)
+    copies = world.sent("/v1/acquire")
+    assert len(copies) > 5
+    assert sum(copy.closed_at is None for copy in copies) <= 1

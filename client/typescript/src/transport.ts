@@ -12,6 +12,8 @@ export interface HttpRequest {
   /** A request with a body is a POST, and may change something. Any other request is a GET. */
   body?: object;
   headers?: Record<string, string>;
+  /** Is called as soon as the request may have been sent. */
+  onSent?: () => void;
 }
 
 export interface HttpResponse {
@@ -101,8 +103,12 @@ export class Transport {
       });
       outgoing.on("socket", (socket) => {
         socket.unref();
-        if (outgoing.reusedSocket || !secure) connected = true;
-        else socket.once("secureConnect", () => (connected = true));
+        const onConnected = () => {
+          connected = true;
+          request.onSent?.();
+        };
+        if (outgoing.reusedSocket || !secure) onConnected();
+        else socket.once("secureConnect", onConnected);
       });
       outgoing.on("response", (incoming) => {
         this.#heardAt.set(server, now());

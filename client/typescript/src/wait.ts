@@ -9,7 +9,8 @@
 //
 //   - The lease is granted. The first copy that reports the grant counts, and a check never does.
 //   - The older copy fails or is refused. The latest copy takes over.
-//   - The latest copy or its check fails. The caller retries while the older copy stays open.
+//   - The latest copy fails. The caller retries while the older copy stays open.
+//   - A check fails, perhaps at another node. The caller retries, and the latest copy overlaps too.
 //   - A check is late, and another server leads. The request then waits at both (see attempts.ts).
 
 import * as api from "./api.js";
@@ -20,7 +21,7 @@ import { identityOf, PROBE_TIMEOUT_MS } from "./pin.js";
 import { count } from "./response.js";
 import type { Session } from "./session.js";
 import { now, onAbort, Scope, sleep, waitFor } from "./time.js";
-import { describe, type HttpResponse } from "./transport.js";
+import { describe, Failure, type HttpResponse } from "./transport.js";
 
 const OVERLAP_MS = 5000;
 /** With the timeout of a probe, this is less than the 5 s for which a new leader keeps a position. */
@@ -50,43 +51,55 @@ export async function waitInQueue(
   const { cluster, maxRequestWaitMs: limit } = session;
   const overlap = Math.min(OVERLAP_MS, limit / 2);
   using copies = new Scope([call.signal]);
-  let olderGrant: Reply<api.Grant> | undefined;
-  const onOlderGrant = (reply: Reply<api.Grant>) => {
-    olderGrant = reply;
+  let olderGrant: { server: string; reply: Reply<api.Grant> } | undefined;
+  const onOlderGrant = (server: string, reply: Reply<api.Grant>) => {
+    olderGrant = { server, reply };
     copies.abort();
   };
 
-  return await cluster.retry(call, async (server, signal, expect) => {
+  const granted = await cluster.retry(call, async (server, signal, expect) => {
     using attempt = new Scope([signal]);
     const waiter: Waiter = { body, term: 0, sentAt: now(), doubt: new AbortController() };
     const checker =
       checkers.get(server) ?? new Checker(session, server, () => checkers.delete(server));
     checkers.set(server, checker);
+    const begun = now();
+    let wasSent = false;
+    let failure: Failure | undefined;
     checker.monitor(waiter, attempt.signal, expect).catch((error: unknown) => {
-      attempt.abort(new Error(`the health check failed (${describe(error)})`));
+      const reason = `the health check failed (${describe(error)})`;
+      const isForeign = error instanceof Failure && error.advice.isForeign;
+      const isNew = now() - begun < QUEUING_MS; // quick failures must not accumulate connections
+      if (!wasSent || isForeign || isNew) return attempt.abort(new Error(reason));
+      failure = new Failure(server, reason, true);
+      waiter.doubt.abort();
     });
 
     for (;;) {
       const left = Math.max(Math.ceil(waitUntil - now()), 1);
       const waitMs = Math.min(left, limit);
       const request = api.acquire({ ...body, wait_ms: waitMs });
+      request.onSent = () => (wasSent = true);
       const copy = new Scope([copies.signal]);
       const detach = onAbort(attempt.signal, () => copy.abort(attempt.signal.reason));
       const reply = cluster
         .exchange(server, request, copy.signal, waitMs + ATTEMPT_TIMEOUT_MS)
         .finally(() => copy[Symbol.dispose]());
       await waitFor(reply, waiter.doubt.signal, left > limit ? now() + limit - overlap : Infinity);
-      if (copy.signal.aborted) return olderGrant ?? (await reply);
+      if (copy.signal.aborted) return olderGrant?.reply ?? (await reply);
 
       detach();
       copy.after(overlap, () => copy.abort());
-      reply.then(onOlderGrant, () => undefined);
+      reply.then((grant) => onOlderGrant(server, grant)).catch(() => undefined);
+      if (failure) throw failure;
       call.mayHaveArrived = cluster.pin.doubt;
       call.unanswered ||= waiter.doubt.signal.aborted;
       waiter.sentAt = now();
       waiter.doubt = new AbortController();
     }
   });
+  if (olderGrant) cluster.finder.prefer(olderGrant.server); // the latest server may be silent
+  return granted;
 }
 
 /**

@@ -237,7 +237,7 @@ test("a proxy that blocks lookups does not hide a frozen node", async (t) => {
   world.rule = ({ op }) => (op === "requests" ? blocked : "silence");
   startWaiters(world, 1);
   await world.advance(3000);
-  assert.ok(world.of("acquire")[0]?.closedAt, "the wait is still open");
+  assert.equal(world.of("acquire").length, 2, "the wait was not sent again");
 });
 
 test("a wait at a frozen cluster is reported, and its outcome is unknown", async (t) => {
@@ -473,3 +473,38 @@ for (const waitMs of [120_000, Infinity]) {
     assert.deepEqual(reclaimed, [7]);
   });
 }
+
+for (const fate of ["silence", "reset"] as const) {
+  test(`a copy whose check fails (${fate}) overlaps with the next copy`, async (t) => {
+    const world = new World(t, { servers: "balancer:1" });
+    world.rule = queue(inTurn("requests", undefined, fate));
+    world.client.acquire("job", { waitMs: 60_000 }).catch(() => undefined);
+    await world.advance(30_000);
+    const [first, second] = world.of("acquire");
+    assert.ok(first?.closedAt && second && !second.closedAt, "only the second copy must be open");
+    assert.ok(first.closedAt - second.at > 4900, `the first copy ended at ${first.closedAt} ms`);
+  });
+}
+
+test("a grant on an older copy is confirmed at the server of that copy", async (t) => {
+  const world = new World(t);
+  await world.settle(world.client.acquire("first", { ttlMs: 3_600_000 }));
+  world.rule = (request) => {
+    if (request.host !== "a" || request.op === "requests") return "silence";
+    return { ...world.success(request), delayMs: Math.max(4000 - world.now, 0) };
+  };
+  await world.settle(world.client.acquire("job", { waitMs: 60_000 }));
+  const hosts = (op: string) => world.of(op).map(({ host }) => host);
+  assert.ok(hosts("acquire").includes("b"), "the wait has not moved to the next server");
+  assert.deepEqual(hosts("renew"), ["a"]);
+});
+
+test("checks that fail quickly do not accumulate connections", async (t) => {
+  const world = new World(t, { servers: "balancer:1" });
+  world.rule = ({ op }) => (op === "requests" ? "reset" : "silence");
+  world.client.acquire("job", { waitMs: 60_000 }).catch(() => undefined);
+  await world.advance(10_000);
+  const copies = world.of("acquire");
+  assert.ok(copies.length > 5, `only ${copies.length} copies were sent`);
+  assert.ok(copies.filter((copy) => !copy.closedAt).length <= 1, "older copies are still open");
+});

@@ -141,6 +141,7 @@ export class World {
         reject(new Failure(server, "closed", fate !== "unreachable"));
       });
       if (fate === "unreachable") return;
+      request.onSent?.();
       if (fate === "silence") return;
 
       const respond = () => {

@@ -45,7 +45,7 @@ class Attempt:
 
     url: URL  # where it waits now
     since: float  # from when a response is expected; in the future during a pause or a healthy wait
-    send_again: Callable[[str], None]  # starts another attempt at a server
+    send_again: Callable[[str, Failure | None], None]  # starts another attempt at a server, unless that has failed
     doubted: bool = False  # it was sent again, and stays open only to keep the position in the queue
 
 
@@ -149,8 +149,8 @@ class Cluster:
         """Return when a waiting attempt must end. All waiters at a server share its health checks.
 
         A check may take another connection than the wait, to another node. So each check looks one request up.
-        If that request is not queued, or the term has risen, the attempt is doubted and sent again. A lagging
-        node may raise a needless doubt, so the attempt stays open for a while, and its response still counts.
+        If the check fails, that request is not queued, or the term has risen, the attempt is doubted and sent again.
+        The doubt may be needless, so the attempt stays open for a while, and its response still counts.
         """
         server = attempt.url.server
         attempt.since, attempt.doubted = now() + LATE_AFTER, False
@@ -158,12 +158,14 @@ class Cluster:
             self.tasks.spawn(self._check_regularly(server))
         waiter = Waiter(attempt, lookup, now(), asyncio.Future())
         self._waiters.setdefault(server, []).append(waiter)
-        if failure := await waiter.verdict:
+        failure = await waiter.verdict
+        is_new = now() - waiter.sent_at < QUEUED_WITHIN  # quick failures must not accumulate connections
+        if failure and (is_new or server in self.link.foreign):
             return failure
         attempt.doubted = True
-        attempt.send_again(server)
+        attempt.send_again(server, failure)
         await asyncio.sleep(OVERLAP)
-        return Failure("the request may no longer be in the queue")
+        return failure or Failure("the request may no longer be in the queue")
 
     async def _check_regularly(self, server: str) -> None:
         next_at = math.inf
@@ -275,13 +277,15 @@ class Search:
             if task is not asyncio.current_task():
                 discard(task)
 
-    def _start(self, server: str) -> None:
+    def _start(self, server: str, failure: Failure | None = None) -> None:
         attempt = Attempt(URL(server, self._request.path), now(), self._start)
-        task = self._cluster.tasks.spawn(self._attempt(attempt))
+        task = self._cluster.tasks.spawn(self._attempt(attempt, failure))
         task.add_done_callback(self._ended.put_nowait)
         self._open[task] = attempt
 
-    async def _attempt(self, attempt: Attempt) -> Response:
+    async def _attempt(self, attempt: Attempt, failure: Failure | None) -> Response:
+        if failure:
+            raise failure  # on behalf of an attempt that stays open, so that the search moves to the next server
         response = await self._visit(attempt)
         if response.status == 307:
             url = _redirect_target(attempt.url, response.location)
