@@ -27,6 +27,7 @@ type response struct {
 	location string
 	origin   origin
 	term     uint64 // the server's Raft term, or 0
+	members  string // the value of membersHeader
 	listed   bool   // the server has confirmed the list of servers in the request
 	gateway  bool   // the server is a gateway
 	closed   bool   // the server has closed the connection
@@ -60,7 +61,7 @@ func newResponse(resp *http.Response, body []byte) response {
 	return response{
 		status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body),
 		listed: resp.Header.Get(listedHeader) == "true", closed: resp.Close, term: term, body: body,
-		gateway: resp.Header.Get(gatewayHeader) == "true",
+		gateway: resp.Header.Get(gatewayHeader) == "true", members: resp.Header.Get(membersHeader),
 	}
 }
 

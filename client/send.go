@@ -149,6 +149,7 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 		}
 		return outcome{verdict: noEffect, err: err}
 	}
+	api.learnMembers(server, o.response)
 	return o
 }
 
@@ -159,6 +160,9 @@ func (api *API) redirectsToGiven(res response, from string) bool {
 
 // roundTrip makes one HTTP request, and accepts the response from any cluster.
 func (api *API) roundTrip(ctx context.Context, server, target string, r request) outcome {
+	if quiet := api.quiet.Load(); quiet != nil {
+		quiet.Reset(maxQuiet)
+	}
 	key := *api.key.Load()
 	if err := api.servers.checkServer(server, key != "" && !r.serverChosen); err != nil {
 		return outcome{verdict: noEffect, err: unreachable(server, err)}

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"leasehold/httpapi/wire"
 	"leasehold/utf8text"
 )
 
@@ -32,7 +31,8 @@ type serverList struct {
 	// ranked holds the given servers and the discovered members, in the order in which to contact
 	// them. A server that fails moves to the end, so that a silent server does not delay every
 	// call.
-	ranked []string
+	ranked    []string
+	announced string // the latest list of members, in the form of membersHeader
 	// discoveredAt is when the members were last requested, and discoveredFrom is the leader that
 	// received that request.
 	discoveredAt   time.Time
@@ -221,69 +221,6 @@ func (s *serverList) forgetLeader() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leader, s.discoveredFrom = "", ""
-}
-
-const (
-	// discoveryInterval is how often a familiar leader is asked for the members. discoveryDelay is
-	// the time before the first request, and the minimum between any two requests. Short-lived
-	// clients rarely need the members.
-	discoveryInterval = time.Minute
-	discoveryDelay    = time.Second
-)
-
-// discoverMembers requests the members from a leader that has just responded, if a refresh is due.
-// All members may have been replaced since the client was given its list of servers.
-func (api *API) discoverMembers(leader string) {
-	if api.background == nil || !api.servers.shouldRefreshMembers(leader) || !api.background.enter() {
-		return
-	}
-	go func() {
-		defer api.background.leave()
-		if cluster, err := sendOnce[wire.Cluster](api.background.ctx, api, leader, clusterRequest(), api.attemptTimeout); err == nil {
-			api.servers.setMembers(leader, cluster.Members)
-			api.prefetch(api.servers.all()) // a failover must not wait for a slow name server
-		}
-	}()
-}
-
-// shouldRefreshMembers reports whether to request the members from a leader. Only one of several
-// concurrent callers gets true.
-func (s *serverList) shouldRefreshMembers(leader string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	since := time.Since(s.discoveredAt)
-	// An ordinary failover causes no request, because the whole fleet would send it at the worst moment.
-	isFamiliar := leader == s.discoveredFrom || s.discoveredFrom != "" && slices.Contains(s.ranked, leader)
-	if s.onlyGiven || since < discoveryDelay || isFamiliar && since < discoveryInterval {
-		return false
-	}
-	s.discoveredAt, s.discoveredFrom = time.Now(), leader
-	return true
-}
-
-// setMembers appends new members to the known servers, and drops discovered servers that are no
-// longer members.
-func (s *serverList) setMembers(from string, members []wire.Member) {
-	base, err := url.Parse(from)
-	if err != nil || len(members) == 0 {
-		return
-	}
-	var addresses []string
-	for _, m := range members {
-		if _, routed := s.routeTo(m.Address); !routed {
-			addresses = append(addresses, baseURL(base.Scheme, m.Address))
-		}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.ranked = slices.DeleteFunc(s.ranked, func(server string) bool {
-		return !s.isGiven(server) && !slices.Contains(addresses, server)
-	})
-	for _, server := range addresses {
-		if !s.isGiven(server) && !slices.Contains(s.ranked, server) {
-			s.ranked = append(s.ranked, server)
-		}
-	}
 }
 
 // A server is identified by its base URL, which has no trailing slash. If a given name has several

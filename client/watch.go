@@ -103,6 +103,8 @@ func (w *watch) stopAtUntil() {
 
 // follow opens one stream after another. It returns nil if the watch has ended normally.
 func (w *watch) follow(ctx context.Context) error {
+	w.api.watches.Add(1)
+	defer w.api.watches.Add(-1)
 	var failed failureLog
 	var compacted *Error
 	lastAlive := time.Now()

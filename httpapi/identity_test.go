@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"leasehold/cluster"
 )
@@ -74,4 +76,31 @@ func TestProblem_ClosesTheConnectionOnlyBehindALoadBalancer(t *testing.T) {
 			t.Errorf("%#v at %s: the Connection header is %q, want %q", tc.err, tc.host, got, tc.want)
 		}
 	}
+}
+
+func TestMembersHeader_NeedsAKeyAndALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backend := &fakeBackend{}
+		s := newServer(t, backend)
+		key := requireKeys(t, s).secrets["reader"]
+		check := func(path, key, want string) {
+			t.Helper()
+			time.Sleep(time.Second)
+			if got := doWithHeaders(s, "GET", path, "", "X-Leasehold-Key", key).Header().Get(membersHeader); got != want {
+				t.Errorf("GET %s announces the members %q, want %q", path, got, want)
+			}
+		}
+		join := func(address string) {
+			member := cluster.Member{Peer: cluster.Peer{Address: address}}
+			backend.members.Members = append(backend.members.Members, cluster.MemberStatus{Member: member})
+		}
+		join("a:1")
+		check("/v1/leases", key, "")
+		backend.members.Leader.ID = "n1"
+		check("/v1/leases", key, "a:1")
+		join("b:1")
+		check("/v1/leases", key, "a:1,b:1")
+		check("/v1/leases", "wrong", "")
+		check("/livez", "", "")
+	})
 }

@@ -2,6 +2,9 @@ package httpapi
 
 import (
 	"bytes"
+	"net/http"
+	"strings"
+	"time"
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
@@ -9,6 +12,36 @@ import (
 	"leasehold/strictjson"
 	"leasehold/utf8text"
 )
+
+// membersHeader carries the addresses of the members in a response, so that a client learns of new
+// members before the old members have left, and needs no further request for that.
+const membersHeader = "X-Leasehold-Members"
+
+// announcement is a cached value of membersHeader.
+type announcement struct {
+	value   []string
+	expires time.Time
+}
+
+const announcementLifetime = 100 * time.Millisecond
+
+// announceMembers sets membersHeader, unless this node knows no leader and may therefore be outdated.
+func (s *Server) announceMembers(h http.Header) {
+	a := s.announcement.Load()
+	if a == nil || time.Now().After(a.expires) {
+		m := s.backend.Members()
+		if m.Leader.ID == "" {
+			return
+		}
+		var addresses []string
+		for _, member := range m.Members {
+			addresses = append(addresses, member.Address)
+		}
+		a = &announcement{[]string{strings.Join(addresses, ",")}, time.Now().Add(announcementLifetime)}
+		s.announcement.Store(a)
+	}
+	h[membersHeader] = a.value
+}
 
 func (s *Server) cluster(*call) (response, error) {
 	m := s.backend.Members()

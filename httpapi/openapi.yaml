@@ -138,6 +138,7 @@ paths:
             X-Leasehold-Node: {$ref: '#/components/headers/Node'}
             X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
             X-Leasehold-Life: {$ref: '#/components/headers/Life'}
+            X-Leasehold-Members: {$ref: '#/components/headers/Members'}
             X-Leasehold-Term: {$ref: '#/components/headers/Term'}
             X-Leasehold-Index: {$ref: '#/components/headers/Index'}
           content:
@@ -1025,6 +1026,11 @@ components:
       schema: {type: string}
     Life:
       description: The `life_id` of the responding node. Absent until the node has a cluster.
+      schema: {type: string}
+    Members:
+      description: >-
+        The addresses of the members, as `host:port,host:port`. Absent at a public endpoint, if the API key is
+        refused, and while the node knows no leader.
       schema: {type: string}
     Term:
       required: true

@@ -108,8 +108,8 @@ func (r *reply) checkHeader(h http.Header) (mismatches []string) {
 				value = n
 			}
 		}
-		if h.Get(name) == "" && (name == clusterHeader || name == lifeHeader) {
-			continue // the node has no cluster
+		if h.Get(name) == "" && (name == clusterHeader || name == lifeHeader || name == membersHeader) {
+			continue // these headers are optional
 		}
 		if h.Get(name) == "" {
 			mismatches = append(mismatches, "the header "+name+" is described and missing")

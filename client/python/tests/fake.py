@@ -99,6 +99,7 @@ class World:
         self.identity = {node: ("c1", "life1") for node in "abc"}
         self.frozen = set()  # nodes that accept connections, and never respond
         self.leader = None  # if it is set, the other nodes redirect to it
+        self.members = ""  # the nodes that X-Leasehold-Members names
         self.lists = True  # whether the nodes check X-Leasehold-Servers, which older versions ignore
         self.resolver = self  # each name has one address, which is known
         self.dials, self.idle = Counter(), Counter()  # of connections, by node
@@ -133,6 +134,8 @@ class World:
         self.handlers[path] = handler
 
     def normal(self, request):
+        if request.path == "/v1/cluster":
+            return 200, {}
         if request.path == "/v1/status":
             role = "leader" if request.node == self.leader else "follower"
             return 200, {"role": role, "leader": self.leader and {"address": f"{self.leader}:1"}}
@@ -183,6 +186,7 @@ class World:
             cluster, life = self.identity[url.hostname]
             headers = {"X-Leasehold-Cluster": cluster, "X-Leasehold-Life": life, **dict(*more)}
             headers["X-Leasehold-Term"] = str(self.term)
+            headers["X-Leasehold-Members"] = ",".join(f"{node}:1" for node in self.members)
             if listed and status not in (307, 503):
                 headers["X-Leasehold-Listed"] = "true"
             headers = {name.lower(): value for name, value in headers.items()}

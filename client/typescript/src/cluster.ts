@@ -138,6 +138,7 @@ export class Cluster {
     const response = await this.transport.send(server, { ...request, headers }, signal);
     const { status } = response;
     const identity = await this.pin.check(server, response, signal);
+    this.finder.members.learn(server, response);
     if (status === 200) return { response, identity };
 
     const problem = fields(await readJson(server, response));

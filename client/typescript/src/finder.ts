@@ -4,6 +4,7 @@
 // The late attempts of a client share the probes, which continue after an attempt has ended. An
 // answer may be out of date or wrong. It is only a hint: the response to the request is checked.
 
+import type { Members } from "./members.js";
 import { identityOf, type Pin } from "./pin.js";
 import { addressOf, type Resolver } from "./resolver.js";
 import { fields, text } from "./response.js";
@@ -32,11 +33,12 @@ export class Finder {
     private readonly transport: Transport,
     private readonly resolver: Resolver,
     readonly pin: Pin,
+    readonly members: Members,
   ) {}
 
-  /** The order in which to try the servers. It may include one leader that is not listed. */
+  /** The order in which to try the servers. It may include nodes that are not listed. */
   get order(): string[] {
-    return [...new Set([...this.#order, ...this.resolver.servers])];
+    return [...new Set([...this.#order, ...this.resolver.servers, ...this.members.reachable])];
   }
 
   /** Moves a server to the end of the order. */
@@ -47,7 +49,7 @@ export class Finder {
 
   prefer(server: string): void {
     if (this.#order[0] === server) return;
-    const listed = this.resolver.servers;
+    const listed = [...this.resolver.servers, ...this.members.reachable];
     this.#order = [
       server,
       ...this.order.filter((each) => each !== server && listed.includes(each)),

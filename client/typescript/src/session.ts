@@ -10,11 +10,14 @@ import type { Config } from "./config.js";
 import { Denied, LeaseholdError, LeaseLost, OutcomeUnknown, Unavailable } from "./errors.js";
 import { Finder } from "./finder.js";
 import { Holdings } from "./holdings.js";
+import { Members } from "./members.js";
 import { Pin, RESTORED } from "./pin.js";
 import { Resolver } from "./resolver.js";
-import { now, waitFor } from "./time.js";
+import { now, sleep, waitFor } from "./time.js";
 import { describe, Transport } from "./transport.js";
 
+/** The longest time without a request while the client holds a lease or watches. */
+const MAX_QUIET_MS = 5000;
 /** The classes that a report shares with its cause. */
 const REPORTED_CLASSES = [LeaseLost, OutcomeUnknown, Unavailable, Denied];
 
@@ -38,6 +41,7 @@ export class Session {
   readonly closing: AbortSignal = this.#closing.signal;
   readonly stopped: AbortSignal = this.#stopped.signal;
   readonly #tasks = new Set<Promise<unknown>>();
+  #isPolling = false;
 
   constructor(config: Config, onError: (error: LeaseholdError) => unknown = warn) {
     const resolver = new Resolver(config.servers);
@@ -46,7 +50,8 @@ export class Session {
     const pin = new Pin(this.#transport, resolver, this.stopped, () => {
       for (const lease of this.holdings.all()) lease.lose("restored", RESTORED);
     });
-    const finder = new Finder(this.#transport, resolver, pin);
+    const members = new Members(resolver, pin, this.closing);
+    const finder = new Finder(this.#transport, resolver, pin, members);
     this.cluster = new Cluster(this.#transport, resolver, pin, finder);
     this.holder = config.holder;
     this.timeoutMs = config.timeoutMs;
@@ -83,7 +88,24 @@ export class Session {
     const forget = () => this.#tasks.delete(task);
     this.#tasks.add(task);
     task.then(forget, forget);
+    if (!this.#isPolling) this.#pollMembers().catch(() => undefined); // the client is closing
     return task;
+  }
+
+  async #pollMembers(): Promise<void> {
+    const { finder, pin } = this.cluster;
+    const untilDue = () => this.#transport.sentAt + MAX_QUIET_MS - now();
+    this.#isPolling = true;
+    for (;;) {
+      await sleep(untilDue() > 0 ? untilDue() : MAX_QUIET_MS, this.closing);
+      if (this.#tasks.size === 0 && this.holdings.all().length === 0) break;
+      if (untilDue() > 0 || !finder.members.announced) continue;
+      for (const server of finder.order) {
+        const response = await pin.probe(server, "/v1/cluster").catch(() => undefined);
+        if (response && finder.members.learn(server, response)) break;
+      }
+    }
+    this.#isPolling = false;
   }
 
   beginClose(): void {

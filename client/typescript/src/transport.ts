@@ -57,6 +57,8 @@ export function describe(error: unknown): string {
 type DialOptions = http.RequestOptions & { dialSignal: AbortSignal };
 
 export class Transport {
+  /** When the latest request began. */
+  sentAt = 0;
   readonly #key: string;
   readonly #agents = new Map<string, http.Agent>();
   /** The time of the latest response from each server. */
@@ -80,6 +82,7 @@ export class Transport {
    * the connection, also while the body is being read. It rejects only with a Failure.
    */
   send(server: string, request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    this.sentAt = now();
     return new Promise((resolve, reject) => {
       let connected = false; // nothing can have been sent while this is false
       const fail = (error: unknown) => reject(new Failure(server, describe(error), connected));

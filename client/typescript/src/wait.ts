@@ -133,6 +133,7 @@ export class Checker {
       const response = await expect(this.#check());
       if (response && identityOf(response)) {
         await this.session.cluster.pin.check(this.server, response, signal);
+        this.session.cluster.finder.members.learn(this.server, response);
       }
       await sleep(this.#untilNext(INTERVAL_MS), signal);
     }

@@ -8,7 +8,7 @@ import { get } from "./read.js";
 import { count, type Fields, fields, parseJson, text } from "./response.js";
 import type { Session } from "./session.js";
 import { splitSlot } from "./slots.js";
-import { at, backoff, now, onAbort, Scope, sleep } from "./time.js";
+import { at, backoff, now, onAbort, Scope, sleep, waitFor } from "./time.js";
 import { describe, Failure } from "./transport.js";
 import type { LeaseEvent, LeaseInfo } from "./types.js";
 
@@ -40,6 +40,7 @@ export async function* watch(
   let reportAt = now() + REPORT_INTERVAL_MS;
   for (let round = 0; ; round++) {
     using connection = new Scope([signal]);
+    void session.track(waitFor(undefined, connection.signal)); // the client is in use
     const query = new URLSearchParams(prefix ? { prefix } : {});
     if (cursor.index !== undefined) query.set("since", String(cursor.index));
     const path = `/v1/events?${query.toString()}`;

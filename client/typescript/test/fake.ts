@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Client, type ClientOptions, type LeaseholdError } from "../src/index.js";
 import { type Fields, fields } from "../src/response.js";
-import { onAbort } from "../src/time.js";
+import { now, onAbort } from "../src/time.js";
 import { Failure, type HttpRequest, type HttpResponse, Transport } from "../src/transport.js";
 
 /** A request that the client has sent. */
@@ -54,6 +54,8 @@ export class World {
   lookUp = (): Promise<string[]> => Promise.resolve(["192.0.2.1"]);
   /** The host that GET /v1/status names as the leader. */
   leader: string | undefined = "a";
+  /** The value of X-Leasehold-Members. */
+  members = "";
   readonly #timers = new Set<{ time: number; action: () => void }>();
   #index = 3; // the first token is 4
 
@@ -68,7 +70,15 @@ export class World {
     t.mock.method(globalThis, "clearTimeout", (timer: never) => this.#timers.delete(timer));
     t.mock.method(globalThis, "setInterval", () => undefined);
     t.mock.method(dns, "lookup", async () => (await this.lookUp()).map((address) => ({ address })));
-    t.mock.method(Transport.prototype, "send", this.#send.bind(this));
+    const send = this.#send.bind(this);
+    t.mock.method(
+      Transport.prototype,
+      "send",
+      function (this: Transport, ...args: Parameters<typeof send>) {
+        this.sentAt = now();
+        return send(...args);
+      },
+    );
     const onError = (error: LeaseholdError) => void this.reports.push(error);
     const servers = "http://a:1,http://b:1,http://c:1";
     this.client = new Client({ servers, holder: "me", onError, ...options });
@@ -147,6 +157,7 @@ export class World {
       const respond = () => {
         if (!fate.stream) forget();
         const headers: Answer["headers"] = { "x-leasehold-cluster": "C", ...fate.headers };
+        headers["x-leasehold-members"] = this.members;
         // Only the leader of the cluster C confirms a list of servers.
         const confirms = sent.headers["X-Leasehold-Servers"] && !fate.headers && !fate.status;
         if (confirms) headers["x-leasehold-listed"] = "true";

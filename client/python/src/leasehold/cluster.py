@@ -36,7 +36,8 @@ OVERLAP = 5.0  # how long a waiting request stays open after it was sent again
 UNREACHABLE_AFTER = 5.0  # of silence from a server that is not configured
 REPORT_INTERVAL = 5.0  # between two reports of trouble that continues
 MAX_CONCURRENT_CALLS = 32  # waits, watches and renewals do not count
-MAX_LEARNED = 8  # servers that are known only from redirects and probes
+MAX_LEARNED = 16  # servers that are not configured
+MAX_QUIET = 5.0  # the longest time without a request while the client holds a lease or watches
 
 
 @dataclass
@@ -75,6 +76,8 @@ class Cluster:
         self.warn = warn
         self.holdings = holdings
         self.link = Link(config, transport, tasks, holdings.saw_restore)
+        self.link.on_members = self._learn_members
+        self.searches = 0  # that are running, including those of watches
         self.named_leader = ""  # by the latest probe
         self.probe_answered = asyncio.Event()  # is set for an instant, which wakes all late calls
         self._probing: set[str] = set()
@@ -85,6 +88,10 @@ class Cluster:
         self._probe_number = itertools.count()
         self._next_probe_at = 0.0
         self._waiters: dict[str, list[Waiter]] = {}  # by server, in the order of their next lookups
+        self._announced = ""  # the latest list of members
+        self._announced_at = 0.0
+        self._members: dict[str, asyncio.Task[None]] = {}  # those that are not configured, and their probes
+        self._polling: asyncio.Task[None] | None = None
 
     def servers(self) -> list[str]:
         """Return the servers in the order in which to try them. Each address keeps its position while it exists."""
@@ -103,6 +110,48 @@ class Cluster:
     def demote(self, server: str) -> None:
         """Try a server last from now on."""
         self._order.sort(key=lambda other: other == server)
+
+    def _learn_members(self, source: str, announced: str) -> None:
+        self._polling = self._polling or self.tasks.spawn(self._poll_members())
+        self._announced_at = now()
+        previous, self._announced = self._announced, announced
+        if announced == previous:
+            return
+        scheme = urlsplit(source).scheme
+        members = {server for address in announced.split(",") if (server := parse_server(address, scheme))}
+        if not previous and source not in members.intersection(self.config.servers):
+            return  # the configured servers are enough until the members change
+        for former in self._members.keys() - members:
+            self._members.pop(former).cancel()
+            self._order = [server for server in self._order if server != former]
+        for server in members.difference(self._members, self.config.servers):
+            self._members[server] = self.tasks.spawn(self._add_when_reachable(server))
+
+    async def _add_when_reachable(self, server: str) -> None:
+        """Behind a load balancer, the address of a member may be unreachable or belong to a stranger."""
+        pause = random.uniform(0.5, 1.5)
+        while server not in self._order:
+            await asyncio.sleep(pause)
+            pause *= 2
+            with suppress(Failure):
+                if await self.link.identify(server, PROBE_TIMEOUT) == self.link.identity:
+                    self._order.append(server)
+
+    async def _poll_members(self) -> None:
+        while True:
+            sent_at = self.link.sent_at
+            await asyncio.sleep(sent_at + MAX_QUIET - now())
+            if self.link.sent_at > sent_at:
+                continue
+            if not (self.searches or self.holdings.grants):
+                break
+            begun = now()
+            for server in self.servers():
+                with suppress(Failure):
+                    await self._get(server, "/v1/cluster", PROBE_TIMEOUT)
+                if self._announced_at >= begun:
+                    break
+        self._polling = None
 
     def is_configured(self, server: str) -> bool:
         return server.partition("#")[0] in self.config.servers
@@ -231,6 +280,7 @@ class Search:
         self._report_at = now() + REPORT_INTERVAL
 
     async def run(self) -> Response:
+        self._cluster.searches += 1
         try:
             with suppress(TimeoutError):
                 async with timeout_at(self._deadline):
@@ -242,6 +292,7 @@ class Search:
                         await asyncio.sleep(min(backoff(self.round), self._request.patience()))
                         self.round += 1
         finally:
+            self._cluster.searches -= 1
             self.end_others()
             if self._open:
                 await asyncio.wait(self._open)

@@ -124,6 +124,8 @@ class Link:
         self.foreign: set[str] = set()  # servers that were last seen in another cluster or life
         self.gateways: set[str] = set()  # servers that have responded as a gateway
         self.heard_at: dict[str, float] = {}  # when each server last responded
+        self.sent_at = 0.0  # when the latest request began
+        self.on_members: Callable[[str, str], None] = lambda server, members: None
         self.resolver = transport.resolver
         self._config = config
         self._transport = transport
@@ -171,11 +173,11 @@ class Link:
     @asynccontextmanager
     async def open(self, url: URL, request: Request) -> AsyncIterator[Incoming]:
         """Send a request, and raise Failure unless a node of the pinned cluster and life has served it."""
-        server = url.server
+        server, self.sent_at = url.server, now()
         if self._voting:  # after a tie, no server is trusted with a request
             await self.await_pin()
         if server in self.foreign:  # a node of another life would carry the request out
-            self._check_identity(server, await self._identify(server, PROBE_TIMEOUT))
+            self._check_identity(server, await self.identify(server, PROBE_TIMEOUT))
         headers = dict(request.headers)
         if self.identity.cluster:
             headers["X-Leasehold-Cluster"] = self.identity.cluster
@@ -194,6 +196,9 @@ class Link:
                 self.gateways.add(server)
             await self._check_origin(server, request, incoming, lists_servers="X-Leasehold-Servers" in headers)
             request.early -= early  # the cluster itself has responded
+            members = incoming.headers.get("x-leasehold-members")
+            if members and self.identity.cluster and server not in self.gateways:
+                self.on_members(server, members)
             if incoming.status >= 500 or incoming.status == 408:
                 raise _failure(request, incoming.status, await self.read(incoming))
             yield incoming
@@ -242,7 +247,7 @@ class Link:
             await read_json(incoming)
         return incoming.status == 503
 
-    async def _identify(self, server: str, limit: float) -> Identity:
+    async def identify(self, server: str, limit: float) -> Identity:
         url = URL(server, "/livez")
         async with time_limit(limit), self._transport.open(url, {}, None, lambda: None) as incoming:
             body = await read_json(incoming)
@@ -281,7 +286,7 @@ class Link:
 
         async def ask(server: str) -> None:
             try:
-                votes[server] = await self._identify(server, limit)
+                votes[server] = await self.identify(server, limit)
             except Failure as failure:
                 failures.append(f"{server}: {failure}")
 

@@ -1,0 +1,116 @@
+package client
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/httpapi/wire"
+)
+
+// changing is a cluster whose members a test replaces. Each member serves like a leader.
+type changing struct {
+	nodes   network
+	members atomic.Pointer[[]string]
+	reads   atomic.Int64 // requests for /v1/cluster
+}
+
+func (c *changing) set(members ...string) { c.members.Store(&members) }
+
+func newChanging(leases endpoint) *changing {
+	c := new(changing)
+	serve := inCluster("c1", func(r *http.Request) (*http.Response, error) {
+		switch r.URL.Path {
+		case "/v1/cluster":
+			c.reads.Add(1)
+			return reply(wire.Cluster{})
+		case "/v1/events":
+			return streams(new([]string), func(r *http.Request, w *io.PipeWriter) {
+				for sleep(r.Context(), time.Second) {
+					_, _ = io.WriteString(w, heartbeatFrame(0))
+				}
+			})(r)
+		}
+		return leases(r)
+	})
+	node := confirming(func(r *http.Request) (*http.Response, error) {
+		members := *c.members.Load()
+		if !slices.Contains(members, r.URL.Host) {
+			return refuse(r)
+		}
+		resp, err := serve(r)
+		if err == nil {
+			resp.Header.Set(membersHeader, strings.Join(members, ","))
+		}
+		return resp, err
+	})
+	c.nodes = network{"a:1": node, "b:1": node, "c:1": node}
+	c.set("a:1", "b:1")
+	return c
+}
+
+func TestMembers_HolderSurvivesTheReplacementOfAllNodes(t *testing.T) {
+	for _, ttl := range []time.Duration{DefaultTTL, 5 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newChanging(newGrants().RoundTrip)
+			c := clientOf(t, cluster.nodes, "a:1", "b:1")
+			defer c.Close()
+			l := mustAcquire(t, c, "x", AcquireOptions{TTL: ttl})
+			time.Sleep(6 * time.Second)
+			cluster.set("b:1", "c:1")
+			time.Sleep(maxQuiet)
+			cluster.set("c:1")
+			time.Sleep(ttl)
+			if err := l.Err(); err != nil {
+				t.Errorf("the lease with a TTL of %v was lost: %v", ttl, err)
+			}
+		})
+	}
+}
+
+func TestMembers_WaiterAndWatcherLearnNewNodes(t *testing.T) {
+	for name, use := range map[string]func(context.Context, *API){
+		"waiter": func(ctx context.Context, api *API) {
+			_, _ = api.Acquire(ctx, wire.AcquireRequest{Name: "x", Holder: "h", TTLMillis: 1000, WaitMillis: 60_000})
+		},
+		"watcher": func(ctx context.Context, api *API) {
+			for range api.Watch(ctx, WatchOptions{}) {
+			}
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newChanging(queueing(newGrants().RoundTrip))
+			api := cluster.nodes.client(t, Config{Servers: []string{"a:1", "b:1"}})
+			go use(t.Context(), api)
+			time.Sleep(11 * time.Second)
+			cluster.set("a:1", "b:1", "c:1")
+			time.Sleep(maxQuiet)
+			if got := api.servers.all(); !slices.Contains(got, "http://c:1") {
+				t.Errorf("the %s knows %v, want c:1 too", name, got)
+			}
+		})
+	}
+}
+
+func TestMembers_RenewingOrIdleClientDoesNotPoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newChanging(newGrants().RoundTrip)
+		c := clientOf(t, cluster.nodes, "a:1", "b:1")
+		defer c.Close()
+		l := mustAcquire(t, c, "x", AcquireOptions{})
+		time.Sleep(20 * time.Second)
+		cluster.set("b:1")
+		time.Sleep(20 * time.Second)
+		l.Drop()
+		time.Sleep(time.Hour)
+		if got := cluster.reads.Load(); got != 1 {
+			t.Errorf("the client has read the members %d times, want only its first discovery", got)
+		}
+	})
+}

@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Client } from "../src/index.js";
+import { World } from "./fake.js";
+
+async function replaceMembers(world: World): Promise<void> {
+  await world.advance(6000);
+  world.members = "a:1,b:1,c:1";
+  await world.advance(5000);
+  world.members = "c:1";
+  world.rule = ({ host }) => (host === "c" ? undefined : "refuse");
+}
+
+for (const ttlMs of [10_000, 300_000]) {
+  test(`a lease with a TTL of ${ttlMs} ms survives the replacement of all members`, async (t) => {
+    const world = new World(t, { servers: "a:1,b:1" });
+    world.members = "a:1,b:1";
+    const lease = await world.settle(world.client.acquire("job", { ttlMs }));
+    await replaceMembers(world);
+    await world.advance(ttlMs);
+    lease.check();
+  });
+}
+
+const calls: Record<string, (client: Client) => Promise<unknown>> = {
+  acquire: (client) => client.acquire("job", { waitMs: 60_000 }),
+  events: (client) => client.watch().next(),
+};
+
+for (const [op, call] of Object.entries(calls)) {
+  test(`a pending request for ${op} follows the members`, async (t) => {
+    const world = new World(t, { servers: "a:1,b:1" });
+    world.members = "a:1,b:1";
+    world.rule = (r) => ({ acquire: "silence" as const, events: { stream: [] } })[r.op];
+    call(world.client).catch(() => undefined);
+    await replaceMembers(world);
+    await world.advance(5000);
+    assert.ok(world.of(op).some(({ host }) => host === "c"));
+  });
+}
+
+test("neither a failover nor an idle client causes a request for the members", async (t) => {
+  const world = new World(t);
+  world.members = "a:1,b:1,c:1";
+  const lease = await world.settle(world.client.acquire("job"));
+  world.rule = ({ host, at }) => (host === "a" && at > 6000 ? "refuse" : undefined);
+  await world.advance(20_000);
+  await world.settle(lease.release());
+  await world.advance(60_000);
+  assert.deepEqual([...world.of("cluster"), ...world.of("livez")], []);
+});
+
+test("unreachable and foreign members get only rare probes", async (t) => {
+  const world = new World(t, { servers: "a:1" });
+  world.members = "a:1,b:1,c:1";
+  const foreign = { headers: { "x-leasehold-cluster": "D" } };
+  world.rule = ({ host, at }) =>
+    at > 50_000 ? "refuse" : { b: "silence" as const, c: foreign }[host];
+  await world.settle(world.client.acquire("job"));
+  await world.advance(60_000);
+  const others = world.sent.filter(({ host }) => host !== "a").map(({ op }) => op);
+  assert.deepEqual(new Set(others), new Set(["livez"]));
+  assert.ok(others.length <= 12, `${others.length} probes were sent`);
+});
+
+for (const proxy of ["gateway", "load balancer"]) {
+  test(`a client stays with its ${proxy}`, async (t) => {
+    const world = new World(t, { servers: "a:1" });
+    world.members = "b:1";
+    await world.settle(world.client.acquire("job"));
+    if (proxy === "gateway") {
+      world.members = "b:1,c:1";
+      world.rule = (r) => ({ ...world.success(r), headers: { "x-leasehold-gateway": "true" } });
+    }
+    await world.advance(10_000);
+    assert.ok(world.sent.every(({ host }) => host === "a"));
+  });
+}
