@@ -27,7 +27,7 @@ check: RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env 
 NOT_QUICK = ./bench ./cli/internal/... ./client/internal/... ./scripts/... ./torture/...
 
 # The tests of these packages mostly wait for processes that they have started.
-WAITING = ./cli ./scripts ./torture ./cli/internal/conformance
+WAITING = ./cli ./docs/clients ./scripts ./torture ./cli/internal/conformance
 
 .PHONY: help build dist playground dist/playground cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
 	test test-all test-packages test-processes test-examples \

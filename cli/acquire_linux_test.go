@@ -64,26 +64,3 @@ func TestInterruptedWait_KeepsTheGrantOfAGivenRequestID(t *testing.T) {
 		t.Errorf("the lease is %+v, want it held by request r1", l)
 	}
 }
-
-func TestInterruptedWait_PythonReleasesItsGrant(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("it needs Python; make check runs it")
-	}
-	s := startSingleNode(t)
-	proxy, awaitGrant := withholdGrants(t, s)
-	c := inPython(t, `
-import signal
-signal.signal(signal.SIGINT, signal.default_int_handler)
-try:
-    Lease(sys.argv[1:], "jobs/a", ttl=3600, wait=60)
-except KeyboardInterrupt:
-    print("interrupted")`, proxy)
-	awaitGrant()
-	if err := c.Process.Signal(syscall.SIGINT); err != nil {
-		t.Fatal(err)
-	}
-	c.expectOutput(t, "interrupted")
-	c.expectExit(t, 0)
-	s.wasReleased(t, "jobs/a")
-}

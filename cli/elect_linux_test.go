@@ -181,7 +181,7 @@ func TestElect_ClosesThePipesOfEachTerm(t *testing.T) {
 func TestElect_StandbySurvivesAReload(t *testing.T) {
 	t.Parallel()
 	s := startSingleNode(t)
-	held := s.acquire(t, "x")
+	s.acquire(t, "x")
 	p := launchCommand(t, asLeasehold(s.address), "setsid", "--fork", "--wait", os.Args[0], "elect", "x", "--", "sh", "-c", "echo leads; exit 3")
 	s.until(t, "elect waits", func() bool {
 		l, err := s.api(t).Lease(t.Context(), "x", client.Linearizable)
@@ -196,7 +196,7 @@ func TestElect_StandbySurvivesAReload(t *testing.T) {
 	if err := syscall.Kill(standby, syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
-	revoke(t, s.address, "x", number(held.Token))
+	s.revoke(t, "x")
 	if line, code := p.line(t), p.code(t); line != "leads" || code != 3 {
 		t.Errorf("after HUP the standby printed %q and exited with %d, want leads and 3", line, code)
 	}

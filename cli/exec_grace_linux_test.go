@@ -100,7 +100,7 @@ func TestExec_GracePeriodIsCutShort(t *testing.T) {
 			elapse(time.Second) // an earlier signal would count as the cause of the command's exit
 			signalAll(syscall.SIGINT, -s.cmd.Process.Pid)
 		}, 130, `"sleep" (pid `},
-		"revoked":        {"exec", func(s scene) { revoke(s.T, s.server.address, "a", number(s.server.lease(s.T, "a").Token)) }, exitLost, "revoked"},
+		"revoked":        {"exec", func(s scene) { s.server.revoke(s.T, "a") }, exitLost, "revoked"},
 		"no server":      {"exec", func(s scene) { s.server.stop(s.T) }, exitLost, "SIGKILL"},
 		"exec paused":    {"exec", func(s scene) { s.signal(s.T, syscall.SIGSTOP) }, exitLost, "SIGKILL"},
 		"exec killed":    {"exec", func(s scene) { s.signal(s.T, syscall.SIGKILL) }, 137, ""},

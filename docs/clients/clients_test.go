@@ -1,4 +1,4 @@
-package cli
+package clients_test
 
 import (
 	"fmt"
@@ -19,12 +19,13 @@ import (
 
 // The Python client keeps its lease although one server never responds and the leader changes. It
 // can also wait for a lease, and it notices when its lease is revoked.
-func TestOtherLanguages_Python(t *testing.T) {
+func TestClients_Python(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
 	}
-	nodes, servers := startThreeNodes(t)
+	s := startCluster(t, 3)
+	servers := strings.Join(s.Members.Addresses(), ",")
 	c := inPython(t, `
 servers = sys.argv[1:]
 a = Lease(servers, "jobs/py", ttl=6)  # two elections may come, on a busy machine
@@ -45,48 +46,49 @@ print("lost")
 `, append([]string{silentServer(t)}, strings.Split(servers, ",")...)...)
 	c.expectOutput(t, "token ")
 	c.expectOutput(t, "refused")
-	stopLeader(t, nodes)
+	s.stopLeader(t)
 	fmt.Fprintln(c.in)
 	c.expectOutput(t, "held True")
 	token, held, _ := strings.Cut(c.expectOutput(t, "waited "), " ")
 	if held != "True" {
 		t.Fatalf("after waiting for the lease, held() returned %s, want True", held)
 	}
-	revoke(t, servers, "jobs/py", token)
+	s.revoke(t, "jobs/py", token)
 	c.expectOutput(t, "lost")
 	c.expectExit(t, 0)
 }
 
 // The bash script keeps its lease although one server never responds and the leader changes. It
 // releases the lease when its command exits, and kills the command when the lease is lost.
-func TestOtherLanguages_Bash(t *testing.T) {
+func TestClients_Bash(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it outlasts a TTL")
 	}
-	nodes, servers := startThreeNodes(t)
+	s := startCluster(t, 3)
+	servers := strings.Join(s.Members.Addresses(), ",")
 	script := func(args ...string) *interactive { return inBash(t, silentServer(t)+","+servers, args...) }
 
 	c := script("jobs/sh", "10", "bash", "-c", "echo token $LEASEHOLD_TOKEN; sleep 14; echo still here; exit 3")
 	c.expectOutput(t, "token ")
 	script("jobs/sh", "10", "echo", "never").expectExit(t, exitNotAcquired)
-	stopLeader(t, nodes)
+	s.stopLeader(t)
 	c.expectOutput(t, "still here")
 	c.expectExit(t, 3)
 
 	c = script("jobs/sh", "10", "bash", "-c", "echo token $LEASEHOLD_TOKEN; sleep 60 & sleep 60; echo never")
-	revoke(t, servers, "jobs/sh", c.expectOutput(t, "token "))
+	s.revoke(t, "jobs/sh", c.expectOutput(t, "token "))
 	c.expectExit(t, exitLost)
 }
 
 // A signal to the script ends the job and all its children, and releases the lease. Otherwise the
 // job would run concurrently with the job of the next holder.
-func TestOtherLanguages_BashSignals(t *testing.T) {
+func TestClients_BashSignals(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
 	}
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	for _, tt := range []struct {
 		name, job string
 		signal    syscall.Signal
@@ -106,15 +108,15 @@ func TestOtherLanguages_BashSignals(t *testing.T) {
 		if !c.ProcessState.Sys().(syscall.WaitStatus).Signaled() && tt.signal != syscall.SIGQUIT { // bash cannot terminate itself with SIGQUIT
 			t.Errorf("%v: the script exited normally instead of by the signal, so a calling script would continue", tt.signal)
 		}
-		isFree(t, s, tt.name)
+		s.wasReleased(t, tt.name)
 	}
 }
 
 // If a signal arrives while the acquire is in flight, the script releases the grant and exits
 // without starting its job.
-func TestOtherLanguages_BashSignalDuringAcquire(t *testing.T) {
+func TestClients_BashSignalDuringAcquire(t *testing.T) {
 	t.Parallel()
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.address})
 	script := make(chan *os.Process, 1)
 	proxy := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
@@ -139,12 +141,12 @@ func TestOtherLanguages_BashSignalDuringAcquire(t *testing.T) {
 
 // If the Python client sends a waiting acquire to a paused server, it notices the silence and moves
 // to another server.
-func TestOtherLanguages_PythonLeavesAPausedServer(t *testing.T) {
+func TestClients_PythonLeavesAPausedServer(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
 	}
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	c := inPython(t, `print("held", Lease(sys.argv[1:], "jobs/a", wait=120).held())`, s.address, silentServer(t))
 	c.expectOutput(t, "held True")
 	c.expectExit(t, 0)
@@ -152,9 +154,9 @@ func TestOtherLanguages_PythonLeavesAPausedServer(t *testing.T) {
 
 // The job leaves a background process, which reads the lease when it receives SIGTERM. The lease
 // must still be held at that moment.
-func TestOtherLanguages_BashEndsBackgroundProcessesBeforeTheRelease(t *testing.T) {
+func TestClients_BashEndsBackgroundProcessesBeforeTheRelease(t *testing.T) {
 	t.Parallel()
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	c := inBash(t, s.address, "jobs/left", "10", "sh", "-c", `
 (exec 2>/dev/null; trap "curl -s --noproxy '*' $LEASEHOLD_SERVER/v1/leases/jobs/left; echo; exit" TERM
 echo ready; while :; do sleep 0.1; done) &
@@ -163,15 +165,15 @@ read go; exit 4`)
 	fmt.Fprintln(c.in)
 	c.expectOutput(t, `{"name":"jobs/left","state":"held"`)
 	c.expectExit(t, 4)
-	isFree(t, s, "jobs/left")
+	s.wasReleased(t, "jobs/left")
 }
 
 // An invalid request exits with the usage code. It must not look like a held lease, which a cron
 // job does not treat as a failure. The script accepts TTLs with a fraction or a leading zero, and
 // prints the server's complete error message.
-func TestOtherLanguages_BashArguments(t *testing.T) {
+func TestClients_BashArguments(t *testing.T) {
 	t.Parallel()
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	for _, tt := range []struct {
 		name, ttl string
 		code      int
@@ -191,20 +193,20 @@ func TestOtherLanguages_BashArguments(t *testing.T) {
 
 // In a terminal, the job can read typed input, Ctrl-Z does not suspend the script that renews the
 // lease, and Ctrl-C ends the job.
-func TestOtherLanguages_BashTerminal(t *testing.T) {
+func TestClients_BashTerminal(t *testing.T) {
 	t.Parallel()
 	if err := exec.Command("script", "-qec", "true", "/dev/null").Run(); err != nil {
 		t.Skipf("SKIPPED: lease.sh is not tested in a terminal, because script(1) of util-linux cannot create one: %v", err)
 	}
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	c := startInteractive(t, []string{serversVariable + "=" + s.address}, "script", "-qec",
-		`exec ../docs/clients/lease.sh jobs/tty 10 sh -c 'stty -echo; echo ready; read a; echo "got $a"; sleep 99'`, "/dev/null")
+		`exec ./lease.sh jobs/tty 10 sh -c 'stty -echo; echo ready; read a; echo "got $a"; sleep 99'`, "/dev/null")
 	c.expectOutput(t, "ready")
 	fmt.Fprint(c.in, "\x1ahello\n")
 	c.expectOutput(t, "got hello")
 	fmt.Fprint(c.in, "\x03")
 	c.expectExit(t, exitSignal+int(syscall.SIGINT))
-	isFree(t, s, "jobs/tty")
+	s.wasReleased(t, "jobs/tty")
 }
 
 // respondOK imitates an unrelated server that responds to every request with 200.
@@ -212,7 +214,7 @@ func respondOK(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"ok
 
 // A 200 response counts as a grant only if it has a token for this name and holder. The error
 // message quotes the unexpected response. The clients also ignore http_proxy.
-func TestOtherLanguages_ResponseWithoutATokenIsNotAGrant(t *testing.T) {
+func TestClients_ResponseWithoutATokenIsNotAGrant(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
 	}
@@ -228,7 +230,7 @@ except TimeoutError as e:
 	python.expectOutput(t, "True True")
 	python.expectExit(t, 0)
 
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	t.Setenv("http_proxy", other)
 	c := inBash(t, s.address, "jobs/a", "5", "sh", "-c", "echo token $LEASEHOLD_TOKEN")
 	if token := c.expectOutput(t, "token "); token == "" {
@@ -242,7 +244,7 @@ except TimeoutError as e:
 
 // renewalProxy returns the address of a proxy for a node. The proxy passes every renewal after the
 // first to the given function, and forwards all other requests.
-func renewalProxy(t *testing.T, s *server, renewal func(w http.ResponseWriter, r *http.Request, node http.Handler)) string {
+func renewalProxy(t *testing.T, s cluster, renewal func(w http.ResponseWriter, r *http.Request, node http.Handler)) string {
 	t.Helper()
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.address})
 	var renewals atomic.Int32
@@ -255,13 +257,13 @@ func renewalProxy(t *testing.T, s *server, renewal func(w http.ResponseWriter, r
 	})
 }
 
-func TestOtherLanguages_ResponseWithoutATokenIsNotARenewal(t *testing.T) {
+func TestClients_ResponseWithoutATokenIsNotARenewal(t *testing.T) {
 	t.Parallel()
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	notRenewed := func(w http.ResponseWriter, r *http.Request, _ http.Handler) { respondOK(w, r) }
 	bash := inBash(t, renewalProxy(t, s, notRenewed), "jobs/a", "2", "sleep", "99")
 	unread := startInteractive(t, []string{serversVariable + "=" + renewalProxy(t, s, notRenewed)}, "bash", "-c",
-		`../docs/clients/lease.sh jobs/c 2 sleep 99 2> >(exit); echo "ended with $?"`)
+		`./lease.sh jobs/c 2 sleep 99 2> >(exit); echo "ended with $?"`)
 	python := inPython(t, `
 lease = Lease(sys.argv[1:], "jobs/b", ttl=2)
 while lease.held():
@@ -276,9 +278,9 @@ print("lost")`, renewalProxy(t, s, notRenewed))
 
 // The response to a renewal arrives after the release. It must not make the client consider the
 // lease held again.
-func TestOtherLanguages_PythonLateRenewal(t *testing.T) {
+func TestClients_PythonLateRenewal(t *testing.T) {
 	t.Parallel()
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	inFlight, released := make(chan struct{}), make(chan struct{})
 	markInFlight, markReleased := sync.OnceFunc(func() { close(inFlight) }), sync.OnceFunc(func() { close(released) })
 	t.Cleanup(markReleased)
@@ -310,14 +312,14 @@ print("later", lease.held())`, renewalProxy(t, s, func(w http.ResponseWriter, r 
 }
 
 // The script ends its job before it reports the loss, because that report can block.
-func TestOtherLanguages_BashEndsJobWhileStderrIsBlocked(t *testing.T) {
+func TestClients_BashEndsJobWhileStderrIsBlocked(t *testing.T) {
 	t.Parallel()
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	cutOff := renewalProxy(t, s, func(w http.ResponseWriter, r *http.Request, _ http.Handler) { respondOK(w, r) })
 	// The job fills the pipe of stderr, which nobody reads until the job has ended.
 	c := startInteractive(t, []string{serversVariable + "=" + cutOff}, "bash", "-c", `
 dir=$1 && mkfifo "$dir/out" "$dir/err"
-../docs/clients/lease.sh jobs/a 2 sh -c 'exec 3>"$0"; echo started >&3; exec yes >&2' "$dir/out" 2>"$dir/err" &
+./lease.sh jobs/a 2 sh -c 'exec 3>"$0"; echo started >&3; exec yes >&2' "$dir/out" 2>"$dir/err" &
 exec 4<"$dir/err" 5<"$dir/out"
 read -r line <&5 && echo "$line"
 read -r _ <&5
@@ -332,13 +334,50 @@ wait $!`, "bash", t.TempDir())
 
 // The holder is also the request ID, so two scripts with the same holder would share a grant.
 // Containers can agree in host name, process ID and $RANDOM.
-func TestOtherLanguages_BashHolderIsUnique(t *testing.T) {
+func TestClients_BashHolderIsUnique(t *testing.T) {
 	t.Parallel()
-	s := start(t, t.TempDir(), unusedAddress(t))
+	s := startCluster(t, 1)
 	// Both subshells have the same $$ and the same seed for $RANDOM.
 	c := startInteractive(t, []string{serversVariable + "=" + s.address}, "bash", "-c", `
-for _ in 1 2; do (RANDOM=1; . ../docs/clients/lease.sh jobs/a 10 echo ran); done`)
+for _ in 1 2; do (RANDOM=1; . ./lease.sh jobs/a 10 echo ran); done`)
 	c.expectOutput(t, "ran")
 	c.expectOutput(t, "ran") // a repeated request ID would be refused, since its grant has ended
 	c.expectExit(t, 0)
+}
+
+func TestClients_PythonReleasesTheGrantOfAnInterruptedWait(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("it needs Python; make check runs it")
+	}
+	s := startCluster(t, 1)
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.address})
+	granted := make(chan struct{}, 100)
+	proxy := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/acquire" {
+			node.ServeHTTP(w, r)
+			return
+		}
+		node.ServeHTTP(httptest.NewRecorder(), r)
+		granted <- struct{}{}
+		<-r.Context().Done()
+	})
+	c := inPython(t, `
+import signal
+signal.signal(signal.SIGINT, signal.default_int_handler)
+try:
+    Lease(sys.argv[1:], "jobs/a", ttl=3600, wait=60)
+except KeyboardInterrupt:
+    print("interrupted")`, proxy)
+	select {
+	case <-granted:
+	case <-time.After(testTimeout):
+		t.Fatal("no acquire arrived")
+	}
+	if err := c.Process.Signal(syscall.SIGINT); err != nil {
+		t.Fatal(err)
+	}
+	c.expectOutput(t, "interrupted")
+	c.expectExit(t, 0)
+	s.wasReleased(t, "jobs/a")
 }
