@@ -124,16 +124,17 @@ func memberLevel(m wire.Member, nodes []node) int {
 // levelNote lists the level of each member if some member does not support slots.
 func levelNote(c wire.Cluster, nodes []node) string {
 	var levels []string
-	lowest := lease.MaxLevel
+	needed := lease.LevelOf(lease.Acquire{Slots: 2})
+	lowest := needed
 	for _, m := range c.Members {
 		if level := memberLevel(m, nodes); level != 0 {
 			levels, lowest = append(levels, fmt.Sprintf("%s has level %d", m.ID, level)), min(lowest, level)
 		}
 	}
-	if lowest == lease.MaxLevel {
+	if lowest == needed {
 		return ""
 	}
-	return fmt.Sprintf("%s; slots need level %d on every member, so finish the upgrade", strings.Join(levels, ", "), lease.MaxLevel)
+	return fmt.Sprintf("%s; slots need level %d on every member, so finish the upgrade", strings.Join(levels, ", "), needed)
 }
 
 // faultToleranceNote says whether the cluster can lose one more voter, and what to do if not.

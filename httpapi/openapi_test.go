@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -32,6 +33,39 @@ func TestOpenAPI_IsServed(t *testing.T) {
 		t.Errorf("got %d %s and %d bytes, want 200 with the embedded YAML", w.Code, w.Header().Get("Content-Type"), w.Body.Len())
 	}
 	checkNodeHeaders(t, w.Header())
+}
+
+// In GET /, an endpoint names the fields of its body, or else its query parameters, in parentheses.
+func TestOpenAPI_AgreesWithTheListOfEndpoints(t *testing.T) {
+	d := described(t)
+	lists := regexp.MustCompile(`\(([\w, ]*?)(?:; )?(?:optional: ([\w, ]+))?\)`)
+	words := regexp.MustCompile(`\w+`)
+	for _, rt := range routes {
+		if rt.pattern == faultsPath || rt.pattern == "/version" {
+			continue // The first refers to the manual, and the second ignores its parameter.
+		}
+		key := keyOf(rt)
+		var required, all []string
+		if request, hasBody := requestTypes[key]; hasBody {
+			schema := d.node("components", "schemas", request.schema)
+			required = texts(schema["required"])
+			all = slices.Collect(maps.Keys(schema["properties"].(map[string]any)))
+		} else {
+			for parameter := range d.operations[key].parameters {
+				if name, inQuery := strings.CutPrefix(parameter, "query "); inQuery && name != "via" {
+					all = append(all, name)
+				}
+			}
+		}
+		var listedRequired, listed []string
+		if match := lists.FindStringSubmatch(rt.help); match != nil {
+			listedRequired = words.FindAllString(match[1], -1)
+			listed = words.FindAllString(match[1]+" "+match[2], -1)
+		}
+		for _, mismatch := range append(differ(key, listed, all), differ(key+": required", listedRequired, required)...) {
+			t.Error(mismatch)
+		}
+	}
 }
 
 // mismatches lists every difference between openapi.yaml and the code.
