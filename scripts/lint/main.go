@@ -1,7 +1,7 @@
-// Command lint enforces three kinds of project rules: which package may import which (arrows.go),
-// where certain functions may be used (calls.go), and what the shell scripts must avoid in order to
-// run on macOS (portable.go). It prints one line for each violation, and exits with code 1 if there
-// are any.
+// Command lint enforces four kinds of project rules: which package may import which (arrows.go),
+// which packages other programs may import (public.go), where certain functions may be used
+// (calls.go), and what the shell scripts must avoid in order to run on macOS (portable.go). It prints
+// one line for each violation, and exits with code 1 if there are any.
 //
 //	go run ./scripts/lint [MODULE DIRECTORY]
 //
@@ -18,6 +18,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -29,8 +30,9 @@ func main() {
 	}
 	findings, goErr := lint(os.DirFS(dir))
 	unportable, scriptErr := lintScripts(os.DirFS(dir))
-	findings = append(findings, unportable...)
-	err := errors.Join(goErr, scriptErr)
+	importable, publicErr := lintPublic(os.DirFS(dir))
+	findings = slices.Concat(findings, unportable, importable)
+	err := errors.Join(goErr, scriptErr, publicErr)
 	for _, f := range findings {
 		fmt.Println(f)
 	}
@@ -64,7 +66,7 @@ func lint(module fs.FS) (findings []string, err error) {
 			return err
 		case entry.IsDir():
 			_, err := fs.Stat(module, path.Join(name, "go.mod"))
-			if base := path.Base(name); name != "." && (err == nil || base == "testdata" || base == "node_modules" || strings.ContainsAny(base[:1], "._")) {
+			if isNested := name != "." && err == nil; isNested || isIgnored(name) {
 				return fs.SkipDir
 			}
 			return nil
@@ -80,6 +82,13 @@ func lint(module fs.FS) (findings []string, err error) {
 		findings = append(findings, s.findings...)
 		return nil
 	})
+}
+
+// isIgnored reports whether a directory contains no packages of this project.
+func isIgnored(dir string) bool {
+	base := path.Base(dir)
+	isHidden := dir != "." && strings.ContainsAny(base[:1], "._")
+	return isHidden || base == "testdata" || base == "node_modules"
 }
 
 func parse(module fs.FS, name string) (*source, error) {
