@@ -32,7 +32,7 @@
 // it to package fsm, and the result returns through proposer.commit. The other subjects are in
 // the following files. The directories health, membership and replica are in the directory internal.
 //
-//	a waiting acquire   wait.go, expiry/conn.go, expiry/wait.go
+//	a waiting acquire   wait.go, expiry/conn.go, expiry/wait.go, and untilDisconnect in httpapi/conn.go
 //	an expiry           leadership.go, expiry/keeper.go, expiry/propose.go
 //	a read              read.go, readindex.go, peers.go
 //	a new leader        health/fastfailover.go, leadership.go, expiry/takeover.go

@@ -1,6 +1,7 @@
 package clients_test
 
 import (
+	"flag"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -27,6 +28,7 @@ func TestMain(m *testing.M) {
 			signal.Notify(make(chan os.Signal, 1), sig)
 		}
 	}
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait; the command line overrides this
 	m.Run()
 }
 
@@ -47,6 +49,9 @@ func startCluster(t *testing.T, size int) cluster {
 		Flags: []string{"--heartbeat-timeout", "300ms", "--election-timeout", "300ms"},
 	})
 	check(t, err)
+	for _, n := range c.Nodes {
+		n.Log = t.Output()
+	}
 	t.Cleanup(c.Close)
 	check(t, c.Start(t.Context()))
 	_, err = c.API.Lease(t.Context(), "any", client.Linearizable)
@@ -59,6 +64,9 @@ func (c cluster) stopLeader(t *testing.T) {
 	leader, err := c.AwaitLeader(t.Context())
 	check(t, err)
 	leader.Stop(testTimeout)
+	if state := leader.Process().State(); !state.Success() {
+		t.Fatalf("the leader ended with %v, want exit code 0", state)
+	}
 }
 
 func (c cluster) revoke(t *testing.T, name, token string) {
