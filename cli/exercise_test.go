@@ -70,3 +70,13 @@ func TestExercise_ExplainsAProgramThatDoesNotStart(t *testing.T) {
 		}
 	}
 }
+
+func TestExercise_OffersNoHintIfThereIsNone(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "run"), []byte("#!/bin/sh\nexit 7\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if r := run(t, "", "exercise", "1", dir); !strings.Contains(r.stdout, "To repeat") || strings.Contains(r.stdout, "--hint") {
+		t.Errorf("got %+v, want a command that repeats the failure, and none with --hint", r)
+	}
+}

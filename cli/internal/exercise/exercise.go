@@ -92,6 +92,8 @@ type Failure struct {
 	Explanation string `json:"explanation"`
 	// Hint names the likely mistake and its remedy. [Exercise.Check] removes it unless [Job.Hint] is set.
 	Hint string `json:"hint,omitempty"`
+	// HintWithheld reports whether [Exercise.Check] has removed a hint.
+	HintWithheld bool `json:"-"`
 	// Output is the end of the output of the student's program or of the compiler.
 	Output []string `json:"output,omitempty"`
 }
@@ -120,6 +122,7 @@ func (e Exercise) Check(ctx context.Context, job Job, report func(s Stage, v Ver
 	case Failed:
 		result.FailedStage = stage
 		if result.Failure, _ = errors.AsType[*Failure](err); !job.Hint {
+			result.Failure.HintWithheld = result.Failure.Hint != ""
 			result.Failure.Hint = ""
 		}
 	case NoVerdict:
