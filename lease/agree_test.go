@@ -1,6 +1,7 @@
 package lease_test
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -12,7 +13,7 @@ func (m *model) checkAgrees(t tester, table *lease.Table, r lease.Result, want v
 	t.Helper()
 	m.checkVerdict(t, r, want)
 	if l := table.Get(r.Name); l != r.Lease {
-		t.Fatalf("index %d: the result shows lease %+v, the table has %+v", r.Entry.Index, r.Lease, l)
+		t.Fatalf("index %d: the result shows lease %+v, the table has %+v", r.Entry.Index, fieldsOf(r.Lease), fieldsOf(l))
 	}
 	if r.Register != nil && r.Register != table.Register(r.Register.Name) {
 		t.Fatalf("index %d: the result shows register %+v, which is not the register in the table", r.Entry.Index, r.Register)
@@ -39,8 +40,28 @@ func (m *model) checkVerdict(t tester, r lease.Result, want verdict) {
 		got.place = r.Waiter.Place
 	}
 	if got != want {
-		t.Fatalf("index %d: got %+v, the model says %+v", r.Entry.Index, got, want)
+		t.Fatalf("the result of entry %d is wrong\n"+mismatch, r.Entry.Index, got, want)
 	}
+}
+
+// String begins with the same words as describeResponse.
+func (v verdict) String() string {
+	text := "ok, " + v.events
+	switch {
+	case v.err != nil:
+		text = "refused: " + v.err.Error()
+	case v.replayed:
+		text = "ok, the same result again"
+	case v.already:
+		text = "ok, it had ended already"
+	}
+	if v.ended != 0 {
+		text += fmt.Sprintf("; the grant of token %d has ended", v.ended)
+	}
+	if v.place != 0 {
+		text += fmt.Sprintf("; the waiter was queued at index %d", v.place)
+	}
+	return text
 }
 
 func (m *model) checkLeases(t tester, table *lease.Table) {
@@ -51,7 +72,7 @@ func (m *model) checkLeases(t tester, table *lease.Table) {
 		if occupied := m.occupied(name); len(occupied) > 0 && occupied[0] != name {
 			shared++
 			if l := table.Get(name); l.State() != lease.Shared || l.Sharing.Generation != m.generation(name) {
-				t.Fatalf("index %d: the table has %s as %+v, but the model has it shared in generation %d", index, name, l, m.generation(name))
+				t.Fatalf("index %d: the table has %s as %+v, but the model has it shared in generation %d", index, name, fieldsOf(l), m.generation(name))
 			}
 		}
 	}
@@ -61,13 +82,13 @@ func (m *model) checkLeases(t tester, table *lease.Table) {
 	for name, g := range m.held {
 		l := table.Get(name)
 		if l.State() != lease.Held || l.Name != name || *l.Grant != g || l.Cooldown != nil || l.Waiters != len(m.queues[name]) {
-			t.Fatalf("index %d: the table has %s as %+v, the model as %+v with %d waiters", index, name, l, g, len(m.queues[name]))
+			t.Fatalf("index %d: the table has %s as %+v, the model as %+v with %d waiters", index, name, fieldsOf(l), g, len(m.queues[name]))
 		}
 	}
 	for name, c := range m.cooling {
 		l := table.Get(name)
 		if l.State() != lease.Cooling || l.Name != name || *l.Cooldown != c || l.Grant != nil || l.Waiters != len(m.queues[name]) {
-			t.Fatalf("index %d: the table has %s as %+v, the model as %+v with %d waiters", index, name, l, c, len(m.queues[name]))
+			t.Fatalf("index %d: the table has %s as %+v, the model as %+v with %d waiters", index, name, fieldsOf(l), c, len(m.queues[name]))
 		}
 	}
 }

@@ -2,6 +2,7 @@ package lease_test
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -13,16 +14,20 @@ import (
 // tester is the common subset of *testing.T and *rapid.T.
 type tester interface {
 	Helper()
+	Logf(format string, args ...any)
 	Fatalf(format string, args ...any)
 }
 
 // log applies commands to a table at increasing indexes, and checks the invariants after each
-// command.
+// command. Exercise 4 shows its messages to students, and derives the broken rule from their words.
 type log struct {
 	t     tester
 	table *lease.Table
 	entry lease.Entry // the next entry
 	kept  promises
+	// want, if set, is the correct response to the next command, as describeResponse formats it. A
+	// wrong response is easier to understand than the invariant that it breaks, so it is checked first.
+	want string
 }
 
 func newLog(t tester) *log {
@@ -37,15 +42,41 @@ func (l *log) apply(c lease.Command) lease.Result {
 	l.entry.At += 10
 	before := contents(l.table)
 	r := l.table.Apply(e, c)
+	got := describeResponse(c, r)
+	l.t.Logf("entry %d: %s → %s", e.Index, describeCommand(c), got)
+	if l.want != "" && got != l.want {
+		l.t.Fatalf(mismatch, got, l.want)
+	}
+	l.want = ""
 	checkResult(l.t, r, e)
 	l.kept.check(l.t, l.table, r)
 	if !changes(r) {
 		if after := contents(l.table); after != before {
-			l.t.Fatalf("index %d: the result of %#v reports no change, but the table changed from\n%sto\n%s", e.Index, c, before, after)
+			l.t.Fatalf("index %d: the result reports no change, but the table changed from\n%sto\n%s", e.Index, before, after)
 		}
 	}
 	checkRebuilds(l.t, l.table)
 	return r
+}
+
+const mismatch = "your table:      %v\na correct table: %v"
+
+// describeCommand formats the type of a command and the fields that are set.
+func describeCommand(c lease.Command) string {
+	v := reflect.ValueOf(c)
+	text := v.Type().Name()
+	for i := range v.NumField() {
+		if field := v.Field(i); !field.IsZero() {
+			text += fmt.Sprintf(" %s=%v", v.Type().Field(i).Name, reflect.Indirect(field))
+		}
+	}
+	return text
+}
+
+// restart replaces the table with a table that is restored from its snapshot.
+func (l *log) restart() {
+	l.t.Logf("entry %d is the last in a snapshot, from which the table is now restored", l.table.Applied().Index)
+	l.table = checkRebuilds(l.t, l.table)
 }
 
 // acquire acquires a lease and returns its token. It fails the test unless the result is a new
@@ -62,6 +93,7 @@ func (l *log) acquire(name, holder, request string) uint64 {
 // churn applies n acquires of the name, each followed by its release. It skips
 // the checks of apply, which would make long runs slow.
 func (l *log) churn(n int, name string) {
+	l.t.Logf("entry %d and the following: %s is acquired and released %d times", l.entry.Index, name, n)
 	for range n {
 		token := l.entry.Index
 		for _, c := range []lease.Command{
@@ -195,17 +227,7 @@ func snapshotContents(s *lease.Snapshot) string {
 	fmt.Fprintf(&b, "cluster %q, %+v at %+v, %d leases, %d waiters, %d registers, %d ended\n",
 		s.ClusterID, s.Leader, s.LeadEntry, s.Leases, s.Waiters, s.Registers, s.EndedEver)
 	for l := range s.All() {
-		fmt.Fprintf(&b, "%s %d waiters", l.Name, l.Waiters)
-		if l.Grant != nil {
-			fmt.Fprintf(&b, " held %+v", *l.Grant)
-		}
-		if l.Cooldown != nil {
-			fmt.Fprintf(&b, " cooling %+v", *l.Cooldown)
-		}
-		if l.Sharing != nil {
-			fmt.Fprintf(&b, " shared %+v", *l.Sharing)
-		}
-		b.WriteString("\n")
+		b.WriteString(fieldsOf(l) + "\n")
 	}
 	for w := range s.AllWaiters() {
 		fmt.Fprintf(&b, "waiter %+v\n", *w)
@@ -215,6 +237,25 @@ func snapshotContents(s *lease.Snapshot) string {
 	}
 	for e := range s.Ended() {
 		fmt.Fprintf(&b, "%+v\n", *e)
+	}
+	return b.String()
+}
+
+// fieldsOf formats a lease with the records that it points to.
+func fieldsOf(l *lease.Lease) string {
+	if l == nil {
+		return "free"
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s %d waiters", l.Name, l.Waiters)
+	if l.Grant != nil {
+		fmt.Fprintf(&b, " held %+v", *l.Grant)
+	}
+	if l.Cooldown != nil {
+		fmt.Fprintf(&b, " cooling %+v", *l.Cooldown)
+	}
+	if l.Sharing != nil {
+		fmt.Fprintf(&b, " shared %+v", *l.Sharing)
 	}
 	return b.String()
 }

@@ -206,7 +206,7 @@ func TestRestore_FindsWaitersByTheirRequest(t *testing.T) {
 	token := l.acquire("a", "alice", "a1")
 	first, second := l.wait("a", "bob", "b1"), l.wait("a", "carol", "c1")
 	third := l.wait("a", "dave", "d1")
-	l.table = checkRebuilds(t, l.table)
+	l.restart()
 
 	r := l.apply(lease.Acquire{Name: "a", Holder: "carol", RequestID: "c1", Wait: time.Second})
 	if !r.Replayed || r.Waiter == nil || r.Waiter.Place != second {

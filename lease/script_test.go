@@ -15,7 +15,8 @@ import (
 
 var update = flag.Bool("update", false, "write the actual output into the scripts in testdata")
 
-// TestScripts runs each script in testdata, and compares the output with the file.
+// TestScripts runs each script in testdata, and compares the output with the file. The flag -update
+// rewrites the files instead.
 //
 // A script is a Raft log. "3 acquire …" is the entry at index 3, and "5@2 …" is the entry at index
 // 5 in term 2. Later entries keep that term until a line names another. The lines below "----" show
@@ -47,13 +48,13 @@ func TestScripts(t *testing.T) {
 				}
 				return
 			}
-			t.Errorf("%s: the output differs from the script (-update rewrites the script)\n%s", file, firstDifference(string(old), got))
+			t.Errorf("the output differs from %s in %s", file, firstDifference(string(old), got))
 		})
 	}
 }
 
 // runScript returns the script with the actual results of its commands. It keeps comments and empty
-// lines.
+// lines. Without -update, it stops at the first result that differs from the script.
 func runScript(t *testing.T, script string) string {
 	var out strings.Builder
 	l := newLog(t)
@@ -71,17 +72,26 @@ func runScript(t *testing.T, script string) string {
 		case strings.HasPrefix(line, "#"):
 			out.WriteString(line + "\n")
 		default:
-			out.WriteString(line + "\n----\n" + runLine(t, l, line))
+			out.WriteString(line + "\n----\n")
+			want := ""
+			if !*update {
+				want, _, _ = strings.Cut(script[min(out.Len(), len(script)):], "\n")
+			}
+			out.WriteString(runLine(t, l, line, want))
+			if !*update && !strings.HasPrefix(script, out.String()) {
+				return out.String()
+			}
 		}
 	}
 	return out.String()
 }
 
-func runLine(t *testing.T, l *log, line string) string {
+// runLine returns the result of a line. If want is not empty, an entry must have that response.
+func runLine(t *testing.T, l *log, line, want string) string {
 	t.Helper()
 	words := strings.Fields(line)
 	if line == "restart" {
-		l.table = checkRebuilds(t, l.table)
+		l.restart()
 		return fmt.Sprintf("the same state at index %d\n", l.table.Applied().Index)
 	}
 	if len(words) < 3 {
@@ -109,6 +119,7 @@ func runLine(t *testing.T, l *log, line string) string {
 		return fmt.Sprintf("%d writes, the last entry at index %d\n", n, l.entry.Index-1) + describeRegister(l.table.Register(words[3]))
 	}
 	c := parseCommand(t, l.entry, line)
+	l.want = want
 	result := describe(l.table, c, l.apply(c))
 	if words[1] == "lead" {
 		leader, at := l.table.Leader()
@@ -333,7 +344,7 @@ func firstDifference(want, got string) string {
 	w, g := strings.Split(want, "\n"), strings.Split(got, "\n")
 	for i := range w {
 		if i >= len(g) || w[i] != g[i] {
-			return fmt.Sprintf("line %d\nwant %s\n got %s", i+1, w[i], strings.Join(g[min(i, len(g)):min(i+1, len(g))], ""))
+			return fmt.Sprintf("line %d\n"+mismatch, i+1, strings.Join(g[min(i, len(g)):min(i+1, len(g))], ""), w[i])
 		}
 	}
 	return fmt.Sprintf("line %d\n got %s", len(w)+1, g[min(len(w), len(g)-1)])

@@ -52,11 +52,10 @@ type shortestLog struct {
 func (s shortestLog) Helper() {} // testing.T.Helper is too slow for a million steps
 
 func (s shortestLog) Fatalf(format string, args ...any) {
-	text := fmt.Sprintf(format, args...) + "\nThe shortest log with this failure is:"
 	for i, c := range s.commands {
-		text += fmt.Sprintf("\n%3d %T%+v", i+1, c, c)
+		s.Logf("entry %d: %s", i+1, describeCommand(c))
 	}
-	s.Fatal(text)
+	s.T.Fatalf(format, args...)
 }
 
 // world is a table together with the model and the guarantees that it is compared with.

@@ -3,6 +3,7 @@ package expiry
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -12,9 +13,12 @@ import (
 )
 
 // harness runs a Keeper and stands in for Raft and the state machine. It applies each proposal to a
-// real lease table after a configurable delay.
+// real lease table after a configurable delay. Exercise 4 shows its messages to students, and derives the
+// broken rule from their words.
 type harness struct {
 	t         testing.TB
+	logf      func(format string, args ...any)
+	begun     time.Time
 	keeper    *Keeper
 	stop      func()
 	proposing sync.WaitGroup // counts the goroutines that complete proposals
@@ -35,16 +39,22 @@ type proposedExpire struct {
 	at time.Time
 }
 
+func (p proposedExpire) String() string {
+	return fmt.Sprintf("the Expire of %s for the timer of entry %d", p.Name, p.Renewal)
+}
+
 type proposedOther struct {
 	lease.Command
 	at time.Time
 }
 
+func (p proposedOther) String() string { return fmt.Sprintf("%T%+v at %v", p.Command, p.Command, p.at) }
+
 const harnessTerm = 3
 
 // newHarness starts a keeper that runs until the test ends. Call it inside a synctest bubble.
 func newHarness(t testing.TB) *harness {
-	b := &harness{t: t, next: lease.Entry{Index: 100, Term: harnessTerm}}
+	b := &harness{t: t, logf: t.Logf, begun: time.Now(), next: lease.Entry{Index: 100, Term: harnessTerm}}
 	ctx, cancel := context.WithCancel(context.Background())
 	b.keeper = New(nil, b.propose, nil)
 	var running sync.WaitGroup
@@ -85,8 +95,25 @@ func (b *harness) apply(c lease.Command) lease.Result {
 	defer b.mu.Unlock()
 	b.next.Index++
 	r := b.table.Apply(b.next, c)
+	b.logEntry(c, r)
 	b.keeper.Observe(r)
 	return r
+}
+
+func (b *harness) logEntry(c lease.Command, r lease.Result) {
+	const lastLogged = 200 // some tests apply many thousands of entries
+	if r.Entry.Index > lastLogged {
+		return
+	}
+	outcome := string(r.Lease.State())
+	if r.Err != nil {
+		outcome = "refused: " + r.Err.Error()
+	} else if r.Waiter != nil && len(r.Events) > 0 {
+		outcome = string(r.Events[0].Kind)
+	} else if r.Lease.State() == lease.Held {
+		outcome = fmt.Sprintf("held with token %d, TTL %v", r.Lease.Grant.Token, r.Lease.Grant.TTL)
+	}
+	b.logf("entry %d at %v: %s %s → %s", r.Entry.Index, time.Since(b.begun), reflect.TypeOf(c).Name(), r.Name, outcome)
 }
 
 func (b *harness) acquire(name string, ttl time.Duration) *lease.Grant {
@@ -120,8 +147,15 @@ func (b *harness) proposals(name string) []time.Time {
 func (b *harness) wantExpireAt(name string, want time.Time) {
 	b.t.Helper()
 	got := b.proposals(name)
-	if len(got) != 1 || !got[0].Equal(want) {
-		b.t.Errorf("the expiry of %s was proposed at %v, want once, at %v", name, got, want)
+	switch due := want.Sub(b.begun); {
+	case len(got) == 0:
+		b.t.Errorf("the expiry of %s was due at %v, but was never proposed", name, due)
+	case got[0].Before(want):
+		b.t.Errorf("the expiry of %s was due at %v, but was proposed %v early", name, due, want.Sub(got[0]))
+	case got[0].After(want):
+		b.t.Errorf("the expiry of %s was due at %v, but was proposed %v late", name, due, got[0].Sub(want))
+	case len(got) > 1:
+		b.t.Errorf("the expiry of %s was proposed %d times, want once", name, len(got))
 	}
 }
 

@@ -40,7 +40,7 @@ func TestKeeper_Renew_MovesDeadline(t *testing.T) {
 		for range 20 {
 			time.Sleep(999 * time.Millisecond)
 			if err := b.renew("a", g, 0); err != nil {
-				t.Fatal(err)
+				t.Fatalf("a renewal before the deadline must succeed, but was refused: %v", err)
 			}
 		}
 		renewed := time.Now()

@@ -25,7 +25,7 @@ func TestKeeper_Model(t *testing.T) {
 			}
 		}), 1, 60).Draw(rt, "steps")
 		finding := ""
-		synctest.Test(t, func(t *testing.T) { finding = runModel(t, steps) })
+		synctest.Test(t, func(t *testing.T) { finding = runModel(t, rt, steps) })
 		if finding != "" { // fail outside the bubble, so that rapid can shrink the input
 			rt.Fatal(finding)
 		}
@@ -39,8 +39,9 @@ type modelStep struct {
 }
 
 // runModel executes the steps. It describes the first violation, or returns "" if there is none.
-func runModel(t *testing.T, steps []modelStep) string {
+func runModel(t *testing.T, rt *rapid.T, steps []modelStep) string {
 	b := newHarness(t)
+	b.logf = rt.Logf // prints only the case that fails
 	b.delay = 3 * time.Millisecond
 	due := make(map[uint64]time.Time)      // deadlines, by the log index of the renewal
 	inFlight := make(map[string][]func())  // functions that finish the renewals in flight, by lease name

@@ -125,7 +125,10 @@ func checkWrongFix(t *testing.T, fresh, file string) {
 	copyOver(t, fresh, work)
 	applyEdits(t, filepath.Dir(work), w.edits)
 	for range *runs {
-		w.expect(t, check(t, "--hint", "4", work))
+		r := check(t, "--hint", "--stage", w.stage, "4", work)
+		if w.expect(t, r); strings.Contains(r.text, "0x") {
+			t.Errorf("the failure shows a memory address")
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -151,6 +152,8 @@ func TestSkeletons(t *testing.T) {
 			t.Errorf("the skeleton must start, and fail the first stage")
 		} else if r.Failure.Hint != "" || strings.Contains(r.text, "Hint:") {
 			t.Errorf("the check gave a hint without --hint")
+		} else if number == "1" && !strings.Contains(r.text, "gives away") {
+			t.Errorf("the check did not warn that its hint contains the remedy")
 		}
 	}, "go", "python", "commands")
 }
@@ -184,7 +187,7 @@ type wrongSolution struct {
 	title  string
 	stage  string // the stage that must fail
 	rule   int    // the rule that the failure must name
-	phrase string // what the explanation or the hint must contain
+	phrase string // what the story, the explanation or the hint must contain
 	edits  []mutants.Edit
 }
 
@@ -231,7 +234,7 @@ func skipIfShort(t *testing.T) {
 // expect requires that a check with --hint has explained the mistake of the wrong solution.
 func (w wrongSolution) expect(t *testing.T, r result) {
 	t.Helper()
-	if f := r.Failure; f == nil || r.FailedStage != w.stage || f.Rule != w.rule || !strings.Contains(f.Explanation+" "+f.Hint, w.phrase) {
+	if f := r.Failure; f == nil || r.FailedStage != w.stage || f.Rule != w.rule || !strings.Contains(fmt.Sprint(f.Story, f.Explanation+" "+f.Hint), w.phrase) {
 		t.Errorf("%s: stage %q must fail with rule %d and the phrase %q", w.title, w.stage, w.rule, w.phrase)
 	}
 }

@@ -124,36 +124,9 @@ func finish(job *exercise.Job, stage string, files map[string][]byte, failure *e
 	return failure
 }
 
-// checkUnitTests runs the repository's tests of the editable packages against the student's code.
-func checkUnitTests(ctx context.Context, job *exercise.Job) error {
-	var all []byte
-	var failure *exercise.Failure
-	for _, pkg := range editable {
-		binary := filepath.Join(job.Scratch, "unit.test")
-		if err := compileTests(ctx, job, pkg, binary); err != nil {
-			if f, ok := err.(*exercise.Failure); ok {
-				f.Explanation = "The tests of " + pkg + " do not compile with your code. They use unexported names too, so do not rename or remove any."
-			}
-			return err
-		}
-		output, passed, err := runTests(ctx, filepath.Join(job.Root, pkg), binary, "-test.short", "-test.failfast")
-		if err != nil {
-			return err
-		}
-		if all = append(all, output...); !passed {
-			failure = explainFailedTest(pkg, output)
-			break
-		}
-	}
-	if failure == nil { // This is the last stage.
-		remindOfExplanation(job)
-	}
-	return finish(job, "unit-tests", map[string][]byte{"output.txt": all}, failure)
-}
-
 // A test binary hangs if it has used hangsAfter of CPU time, or if it has used almost none for that
 // long. A hang that polls does neither, so a run also ends after runLimit, and its stacks then show
-// whether the machine was too slow. A stage has at most two runs, and compiles them first.
+// whether the machine was too slow. A stage has at most two long runs, and compiles them first.
 const (
 	hangsAfter = 90 * time.Second
 	runLimit   = 20 * time.Minute
@@ -201,7 +174,7 @@ func runTests(ctx context.Context, dir, binary string, args ...string) (output [
 	cmd.Dir, cmd.Stdout = dir, &out
 	// With one thread, the tests need half the CPU time. GOTRACEBACK=crash prints the stack of a running
 	// goroutine even if another thread receives the signal; ulimit prevents the core dump that follows.
-	cmd.Env = append(process.Environment(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=crash", "RAPID_NOFAILFILE=true")
+	cmd.Env = append(process.Environment(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=crash", "RAPID_NOFAILFILE=true", "RAPID_SEED=1")
 	p, err := process.Start(cmd)
 	if err != nil {
 		return nil, false, err
@@ -248,7 +221,6 @@ var (
 	// workingState matches a goroutine that waits for nothing but the machine.
 	workingState = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable|preempted|GC assist)`)
 	ownFrame     = regexp.MustCompile(`(?m)^\tleasehold/((lease|cluster/expiry)/\w+\.go:\d+)`)
-	failedTest   = regexp.MustCompile(`(?m)^--- FAIL: (\S+).*\n(\s.*\n)*`)
 )
 
 // explainCrash explains a test binary that ended before it had a result.
@@ -261,7 +233,7 @@ func explainCrash(output []byte) *exercise.Failure {
 			Explanation: "The simulation ended before it had recorded its run. Your code must not exit the process.",
 		}
 	}
-	f := &exercise.Failure{Story: []string{crash}, Explanation: "Your code crashed. On a real node, a panic ends the process."}
+	f := &exercise.Failure{Story: []string{address.ReplaceAllString(crash, "…")}, Explanation: "Your code crashed. On a real node, a panic ends the process."}
 	if strings.HasPrefix(crash, "SIGQUIT") || strings.Contains(crash, "all goroutines are asleep") {
 		f.Story[0] = "the run hangs"
 		f.Explanation = "The run did not finish, although it normally takes a few seconds."
@@ -276,18 +248,4 @@ func explainCrash(output []byte) *exercise.Failure {
 		}
 	}
 	return f
-}
-
-func explainFailedTest(pkg string, output []byte) *exercise.Failure {
-	found := failedTest.FindSubmatch(output)
-	if found == nil || crashLine.Match(output) {
-		return explainCrash(output)
-	}
-	lines := strings.Split(strings.TrimSpace(string(found[0])), "\n")
-	name, _, _ := strings.Cut(string(found[1]), "/")
-	return &exercise.Failure{
-		Story: lines[:min(len(lines), 10)], Rule: ruleUnchanged,
-		Explanation: fmt.Sprintf("The simulations passed, but %s fails. Either your fix misses a case that they do not reach, "+
-			"or it changes something that was correct. Read that test in the repository's own directory %s.", name, pkg),
-	}
 }
