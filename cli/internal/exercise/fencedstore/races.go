@@ -3,6 +3,7 @@ package fencedstore
 import (
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"runtime"
 	"strings"
@@ -14,7 +15,17 @@ const twoSteps = "Alice's token was still valid when the store checked it, " +
 
 func concurrent(t *trial) {
 	pausedInRequest(t)
-	// The window between a check and its write is short, so the check tries many different timings.
+	alice := write{holder: "alice", token: 4, value: "pages 1 to 2"}
+	bob := write{holder: "bob", token: 7, value: "pages 1 to 9"}
+	// A store may take a shortcut for a new file, or for the token that it has accepted last.
+	pausedAtDisk(t, overlap{file: "draft", writes: []write{alice, bob}})
+	pausedAtDisk(t, overlap{file: "notes", highest: alice.token, writes: []write{alice, bob}})
+	pausedAtDisk(t, overlap{file: "memo", highest: 2, writes: []write{bob, alice}})
+	// The first write keeps the lock busy, so that the other two get as far as they can without it.
+	pausedAtDisk(t, overlap{file: "plan", highest: 2, writes: []write{alice, bob, alice}})
+	pausedAtDisk(t, overlap{file: "list", highest: 2, writes: []write{alice, alice, bob}})
+
+	// A gap without a call of the Disk cannot be held open, so the check also tries many different timings.
 	random := rand.New(rand.NewPCG(t.job.Seed, 0))
 	const fewest, most = 100, 600
 	for round, begun := 0, time.Now(); round < fewest || round < most && time.Since(begun) < 4*time.Second; round++ {
@@ -51,6 +62,42 @@ func pausedInRequest(t *trial) {
 	t.bobMustWin(alice, bob, t.awaitWrite(fromBob, bob), twoSteps+"Read the whole request first, and then hold one lock across both steps.")
 }
 
+// overlap describes writes to one file, of which the first is paused while the others arrive.
+type overlap struct {
+	file    string // the prefix of the file's name
+	highest uint64 // the token of an earlier write, or 0 if the file is new
+	writes  []write
+}
+
+// pausedAtDisk plays an overlap once for each pause point of its first write.
+func pausedAtDisk(t *trial, o overlap) {
+	for point := range maxPoints {
+		t.forget()
+		file := fmt.Sprintf("%s-%d", o.file, point+1)
+		if o.highest != 0 {
+			t.mustAccept(write{"alice", file, o.highest, "page 1"}, firstWrite)
+		}
+		for i := range o.writes {
+			o.writes[i].file = file
+		}
+		var others []*call
+		first, paused := t.pauseAt(point, o.writes[0], func(points net.Listener) {
+			for _, w := range o.writes[1:] {
+				t.note("meanwhile, %s", w)
+				c := t.send(w.request())
+				runUntilBlocked(points, c)
+				others = append(others, c)
+			}
+			t.note("the paused request continues, and the responses are:")
+		})
+		if !paused {
+			t.awaitWrite(first, o.writes[0])
+			return
+		}
+		t.awaitOverlap(o.writes, append([]*call{first}, others...))
+	}
+}
+
 // race lets two writes arrive at almost the same moment. Bob's arrives later by lead, which may be
 // negative.
 func race(t *trial, alice, bob write, lead time.Duration) {
@@ -68,11 +115,24 @@ func race(t *trial, alice, bob write, lead time.Duration) {
 	}
 	close(second)
 	t.note("alice's lease has passed to bob, and a write of each arrives at the same moment:")
-	t.note("  %s → %s", alice, t.awaitWrite(fromAlice, alice))
-	toBob := t.awaitWrite(fromBob, bob)
-	t.note("  %s → %s", bob, toBob)
+	t.awaitOverlap([]write{alice, bob}, []*call{fromAlice, fromBob})
+}
+
+// awaitOverlap waits for the calls of concurrent writes, and checks that bob's value and token remain.
+func (t *trial) awaitOverlap(writes []write, calls []*call) {
+	var alice, bob write
+	var toBob response
+	for i, w := range writes {
+		r := t.awaitWrite(calls[i], w)
+		t.note("  %s → %s", w, r)
+		if w.holder == "bob" {
+			bob, toBob = w, r
+		} else {
+			alice = w
+		}
+	}
 	t.bobMustWin(alice, bob, toBob, twoSteps+"Hold one lock from before you read the highest token until after you have saved the value.")
-	t.mustReject(write{"alice", report, bob.token - 1, "one more page"}, ruleAtomic,
+	t.mustReject(write{"alice", bob.file, bob.token - 1, "one more page"}, ruleAtomic,
 		"The store has bob's value, but remembers the lower token of alice's concurrent write. It updates the token and the value in two separate steps. Hold one lock across the check and both updates.")
 }
 
@@ -81,7 +141,7 @@ func (t *trial) bobMustWin(alice, bob write, toBob response, hint string) {
 	if !toBob.accepted() {
 		t.fail(ruleAccept, "The store rejected bob's write, although no higher token exists.", "Concurrent requests probably share a variable without a lock.")
 	}
-	switch r := t.read(report); {
+	switch r := t.read(bob.file); {
 	case r.status == http.StatusOK && r.body == bob.value:
 	case r.status == http.StatusOK && r.body == alice.value:
 		t.fail(ruleAtomic, "Alice's write came after bob's, although her token is lower.", hint)
@@ -95,15 +155,23 @@ const halfWritten = "The crash has probably left a file half written. Write to a
 func crash(t *trial) {
 	random := rand.New(rand.NewPCG(t.job.Seed, 0))
 	token := uint64(10)
-	for range 40 {
+	for round := range 40 {
 		t.forget()
 		next := func() write { token += 2; return write{"bob", report, token, longValue(token)} }
 		acknowledged, begun := next(), time.Now()
 		t.mustAccept(acknowledged, "The store rejected the highest token so far. A crash has probably damaged the saved token.")
+		took := time.Since(begun)
 
-		// Each write has a higher token, and the crash comes at a random point of the second or third.
-		timeout := time.After(time.Duration(random.Int64N(2*int64(time.Since(begun)) + 1)))
+		// Each write has a higher token. The first rounds crash at each pause point in turn, and the
+		// others at a random moment of the next two writes.
 		var interrupted write
+		w := next()
+		if c, paused := t.pauseAt(round, w, func(net.Listener) { t.store.Kill() }); paused {
+			interrupted = w
+		} else if t.awaitWrite(c, w).accepted() {
+			acknowledged = w
+		}
+		timeout := time.After(time.Duration(random.Int64N(2*int64(took) + 1)))
 		for interrupted.token == 0 {
 			w := next()
 			c := t.send(w.request())

@@ -72,6 +72,15 @@ type call struct {
 	err      error
 }
 
+func (c *call) finished() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
 // send sends a request on a connection of its own.
 func (t *trial) send(request string) *call {
 	now := make(chan struct{})

@@ -102,7 +102,9 @@ func (t *trial) start() {
 	if t.address, err = process.FreeAddress(); err != nil {
 		t.stop(err)
 	}
-	store, err := process.Start(t.job.Cmd(t.address, t.dir))
+	cmd := t.job.Cmd(t.address, t.dir)
+	cmd.Env = append(cmd.Env, "PAUSE_FILE="+t.pauseFile())
+	store, err := process.Start(cmd)
 	if err != nil {
 		t.stop(fmt.Errorf("start the store: %w", err))
 	}

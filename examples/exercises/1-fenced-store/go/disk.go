@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 )
@@ -11,6 +13,8 @@ type Disk struct{ dir string }
 
 // Load returns the content of a file. If there is no such file, errors.Is(err, fs.ErrNotExist).
 func (d Disk) Load(file string) ([]byte, error) {
+	pausePoint("before it loads " + file)
+	defer pausePoint("after it has loaded " + file)
 	return os.ReadFile(filepath.Join(d.dir, file))
 }
 
@@ -18,6 +22,8 @@ func (d Disk) Load(file string) ([]byte, error) {
 // the new content, and finds the new content once Save has returned. Two calls are two separate
 // steps, and the process can crash between them.
 func (d Disk) Save(file string, content []byte) error {
+	pausePoint("before it saves " + file)
+	defer pausePoint("after it has saved " + file)
 	f, err := os.CreateTemp(d.dir, ".unfinished-")
 	if err != nil {
 		return err
@@ -35,4 +41,17 @@ func (d Disk) Save(file string, content []byte) error {
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// pausePoint lets the check pause a request, as a slow disk could. Without the check, it does nothing.
+func pausePoint(where string) {
+	address, err := os.ReadFile(os.Getenv("PAUSE_FILE"))
+	if err != nil {
+		return
+	}
+	if check, err := net.Dial("tcp", string(address)); err == nil {
+		defer check.Close()
+		fmt.Fprintln(check, where)
+		_, _ = check.Read(make([]byte, 1)) // returns when the check disconnects
+	}
 }

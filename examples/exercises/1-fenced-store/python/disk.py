@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
+import socket
 import tempfile
+import threading
 from pathlib import Path
+from types import FrameType
 
 
 class Disk:
@@ -14,10 +18,13 @@ class Disk:
 
     def load(self, file: str) -> bytes | None:
         """Returns the content of a file, or None if there is no such file."""
+        pause_point(f"before it loads {file}")
         try:
             return (self.directory / file).read_bytes()
         except FileNotFoundError:
             return None
+        finally:
+            pause_point(f"after it has loaded {file}")
 
     def save(self, file: str, content: bytes) -> None:
         """Replaces a file atomically and durably.
@@ -26,6 +33,7 @@ class Disk:
         content once save has returned. Two calls are two separate steps, and the process can crash
         between them.
         """
+        pause_point(f"before it saves {file}")
         descriptor, unfinished = tempfile.mkstemp(prefix=".unfinished-", dir=self.directory)
         with open(descriptor, "wb") as f:
             f.write(content)
@@ -38,3 +46,25 @@ class Disk:
             os.fsync(descriptor)
         finally:
             os.close(descriptor)
+        pause_point(f"after it has saved {file}")
+
+
+def pause_point(where: str) -> None:
+    """Lets the check pause a request, as a slow disk could. Without the check, it does nothing."""
+    with contextlib.suppress(KeyError, OSError, ValueError):
+        host, port = Path(os.environ["PAUSE_FILE"]).read_text().split(":")
+        with socket.create_connection((host, int(port))) as check:
+            check.sendall(f"{where}\n".encode())
+            check.recv(1)  # returns when the check disconnects
+
+
+def pause_after_unlock(frame: FrameType, event: str, function: object) -> None:
+    """Adds a pause point wherever store.py releases a lock. Python calls it around every function call."""
+    if event == "c_return" and frame.f_globals.get("__name__") == "store":
+        name = getattr(function, "__qualname__", "").lower()
+        if name.endswith(("lock.release", "lock.__exit__")):
+            pause_point("after it has released a lock")
+
+
+if "PAUSE_FILE" in os.environ:
+    threading.setprofile(pause_after_unlock)
