@@ -79,6 +79,36 @@ func concurrentAcquires(t *trial) {
 	}
 }
 
+// requestsBehindRelease sends requests whose token is current when they arrive, but not when they are applied.
+func requestsBehindRelease(t *trial) {
+	n1, _, _ := t.begin()
+	old := t.grant("alice", "jobs", long)
+	t.network.hold(entries)
+	t.notef("network", "delays n1's log entries, so nothing can be committed")
+	send := func(q request) <-chan reply {
+		before, pending := t.stats(n1).LastIndex, t.sendLater(n1, q)
+		// A solution may handle one request at a time, so the entry need not appear.
+		if !t.within(time.Second/2, func() bool { return t.stats(n1).LastIndex > before }) {
+			t.excuse()
+		}
+		return pending
+	}
+	releasing, acquiring := send(release(old)), send(acquire("bob", "jobs", long))
+	renewing, releasingAgain := send(renew(old)), send(release(old))
+	t.network.heal()
+	t.notef("network", "delivers the entries")
+	first, bob, renewed, second := t.receive(releasing), t.receive(acquiring), t.receive(renewing), t.receive(releasingAgain)
+	const hint = "Your server probably checks the token before it proposes the command. Make the decision inside Apply."
+	switch {
+	case first.ok() && second.ok():
+		t.fail(ruleCurrentToken, "Both releases succeeded, although one of them had already ended the grant.", hint)
+	case renewed.ok() && !renewed.shows(old):
+		t.fail(ruleCurrentToken, "The renew succeeded, but not for alice's grant.", hint)
+	case bob.ok():
+		t.expectHeld(bob, ruleCurrentToken, hint)
+	}
+}
+
 func redirects(t *trial) {
 	n1, n2 := t.nodes[0], t.nodes[1]
 	t.notef("check", "starts three nodes, which have not elected a leader yet")

@@ -53,7 +53,7 @@ var Exercise = exercise.Exercise{
 	},
 	Prepare: exercise.Build,
 	Stages: []exercise.Stage{
-		{Name: "grant", About: "the leader grants, renews and releases leases", Check: directed(oneClientAtATime, concurrentAcquires)},
+		{Name: "grant", About: "the leader grants, renews and releases leases", Check: directed(oneClientAtATime, concurrentAcquires, requestsBehindRelease)},
 		{Name: "redirect", About: "followers send clients to the leader", Check: directed(redirects)},
 		{Name: "restart", About: "leases and tokens survive a restart", Check: directed(restartFromLog)},
 		{Name: "snapshot", About: "a snapshot can replace the log", Check: directed(restartFromSnapshot, installSnapshot)},
