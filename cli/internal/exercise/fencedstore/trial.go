@@ -118,7 +118,8 @@ func (t *trial) start() {
 		if t.store.Exited() {
 			t.fail(0, fmt.Sprintf("The store ended (%v) before it listened on its address.", t.store.State()), "")
 		}
-		if time.Since(begun) > patience {
+		// On a busy machine, an interpreter can start so slowly that only the limit of the stage applies.
+		if time.Since(begun) > patience && wait.Busy(patience) == "" {
 			t.timedOut(wait, fmt.Sprintf("The store did not listen on %s, its first argument, within %v.", t.address, patience), "")
 		}
 	}
