@@ -34,6 +34,7 @@ func TestKeeper_Begin_ServesBeforeAllIsArmed(t *testing.T) {
 		}, nil)
 		k.Begin(2, table.Snapshot())
 		k.Observe(apply(lease.Release{Name: "released", Holder: "h", Token: released.Lease.Grant.Token}))
+		t.Log(`entry 1 to 3 grant "held", "renewed" and "released" for 1s; then a new leader begins, and entry 4 releases "released"`)
 		for range 10 {
 			time.Sleep(clockMaxStep)
 			k.clock.Now()
