@@ -155,6 +155,7 @@ const halfWritten = "The crash has probably left a file half written. Write to a
 func crash(t *trial) {
 	random := rand.New(rand.NewPCG(t.job.Seed, 0))
 	token := uint64(10)
+	morePoints := true
 	for round := range 40 {
 		t.forget()
 		next := func() write { token += 2; return write{"bob", report, token, longValue(token)} }
@@ -165,11 +166,15 @@ func crash(t *trial) {
 		// Each write has a higher token. The first rounds crash at each pause point in turn, and the
 		// others at a random moment of the next two writes.
 		var interrupted write
-		w := next()
-		if c, paused := t.pauseAt(round, w, func(net.Listener) { t.store.Kill() }); paused {
-			interrupted = w
-		} else if t.awaitWrite(c, w).accepted() {
-			acknowledged = w
+		if morePoints && round < maxPoints {
+			w := next()
+			c, paused := t.pauseAt(round, w, func(net.Listener) { t.store.Kill() })
+			if paused {
+				interrupted = w
+			} else if t.awaitWrite(c, w).accepted() {
+				acknowledged = w
+			}
+			morePoints = paused
 		}
 		timeout := time.After(time.Duration(random.Int64N(2*int64(took) + 1)))
 		for interrupted.token == 0 {

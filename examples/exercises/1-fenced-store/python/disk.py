@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
+import sys
 import tempfile
 import threading
 from pathlib import Path
@@ -66,5 +67,10 @@ def pause_after_unlock(frame: FrameType, event: str, function: object) -> None:
             pause_point("after it has released a lock")
 
 
+def start_thread(*_: object) -> None:
+    """Installs pause_after_unlock only for a request that may be paused, because it slows every call."""
+    sys.setprofile(pause_after_unlock if os.path.exists(os.environ["PAUSE_FILE"]) else None)
+
+
 if "PAUSE_FILE" in os.environ:
-    threading.setprofile(pause_after_unlock)
+    threading.setprofile(start_thread)
