@@ -65,9 +65,7 @@ func TestForecast_AgreesWithTable(t *testing.T) {
 		if base.Hash() != hash || base.Usage() != usage {
 			t.Fatal("the forecast has changed its table")
 		}
-		if got := checkRebuilds(t, table).Usage(); got != table.Usage() {
-			t.Fatalf("the restored table has usage %+v, want %+v", got, table.Usage())
-		}
+		checkRebuilds(t, table)
 	})
 }
 

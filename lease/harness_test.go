@@ -214,6 +214,9 @@ func checkRebuilds(t tester, table *lease.Table) *lease.Table {
 	if got, want := again.Hash(), table.Hash(); got != want {
 		t.Fatalf("the restored table has hash %x, want %x", got, want)
 	}
+	if got, want := again.Usage(), table.Usage(); got != want {
+		t.Fatalf("the restored table has usage %+v, but the original has %+v", got, want)
+	}
 	return again
 }
 

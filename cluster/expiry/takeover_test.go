@@ -13,6 +13,30 @@ import (
 	"leasehold/lease"
 )
 
+func TestKeeper_Begin_RestartsTTLAndLockDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t)
+		const full = time.Minute
+		b.acquire("a", full)
+		b.apply(lease.Acquire{Name: "b", Holder: "h", RequestID: "r", TTL: time.Hour, LockDelay: full})
+		b.apply(lease.Revoke{Name: "b", Token: b.next.Index, Reason: "test"})
+		time.Sleep(time.Second)
+		b.next.At += time.Second.Milliseconds()
+		b.acquire("c", full)
+
+		k := New(nil, nil, nil)
+		time.Sleep(clockMaxStep) // a term does not begin at the lease time 0
+		k.Begin(harnessTerm+1, b.table.Snapshot())
+		k.Arm(t.Context())
+		if got := k.Remaining(b.get("a")); got != full {
+			t.Errorf("the new leader gives lease a %v, but must give it the full TTL of %v", got, full)
+		}
+		if got := k.Remaining(b.get("b")); got != full {
+			t.Errorf("the new leader gives lease b %v, but must give it the full lock delay of %v", got, full)
+		}
+	})
+}
+
 // A new leader may inherit very many leases, so it serves requests before Arm has set all their
 // deadlines. An operation on a lease must see the correct deadline even if Arm has not reached it.
 func TestKeeper_Begin_ServesBeforeAllIsArmed(t *testing.T) {

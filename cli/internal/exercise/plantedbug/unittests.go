@@ -23,7 +23,7 @@ func checkUnitTests(ctx context.Context, job *exercise.Job) error {
 			return err
 		}
 		// The tests with the clearest failures run first.
-		const simple, model = "TestScripts|TestKeeper_Renew_", "TestTable_AgreesWithModel$"
+		const simple, model = "TestScripts|TestKeeper_Renew_|TestKeeper_Begin_Restarts", "TestTable_AgreesWithModel$"
 		for _, selection := range []string{"-test.run=" + simple, "-test.run=" + model, "-test.skip=" + simple + "|" + model} {
 			output, passed, err := runTests(ctx, filepath.Join(job.Root, pkg), binary, "-test.short", "-test.failfast", selection)
 			if err != nil {
