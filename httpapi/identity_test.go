@@ -78,7 +78,7 @@ func TestProblem_ClosesTheConnectionOnlyBehindALoadBalancer(t *testing.T) {
 	}
 }
 
-func TestMembersHeader_NeedsAKeyAndALeader(t *testing.T) {
+func TestMembersHeader_NeedsAKeyAndACurrentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backend := &fakeBackend{}
 		s := newServer(t, backend)
@@ -94,13 +94,14 @@ func TestMembersHeader_NeedsAKeyAndALeader(t *testing.T) {
 			member := cluster.Member{Peer: cluster.Peer{Address: address}}
 			backend.members.Members = append(backend.members.Members, cluster.MemberStatus{Member: member})
 		}
+		backend.members.Leader.ID = "n2"
 		join("a:1")
-		check("/v1/leases", key, "")
-		backend.members.Leader.ID = "n1"
-		check("/v1/leases", key, "a:1")
-		join("b:1")
-		check("/v1/leases", key, "a:1,b:1")
+		check("/v1/leases", key, "") // the node has not yet received the entry that adds it
+		join(backend.Status().Address)
+		check("/v1/leases", key, "a:1,h1:1")
 		check("/v1/leases", "wrong", "")
 		check("/livez", "", "")
+		backend.members.Leader.ID = ""
+		check("/v1/leases", key, "")
 	})
 }

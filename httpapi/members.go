@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bytes"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,17 +26,18 @@ type announcement struct {
 
 const announcementLifetime = 100 * time.Millisecond
 
-// announceMembers sets membersHeader, unless this node knows no leader and may therefore be outdated.
+// announceMembers sets membersHeader, unless this node may be outdated: it knows no leader, or it is still
+// catching up to its own admission. A client would forget current members because of such a list.
 func (s *Server) announceMembers(h http.Header) {
 	a := s.announcement.Load()
 	if a == nil || time.Now().After(a.expires) {
 		m := s.backend.Members()
-		if m.Leader.ID == "" {
-			return
-		}
 		var addresses []string
 		for _, member := range m.Members {
 			addresses = append(addresses, member.Address)
+		}
+		if m.Leader.ID == "" || !slices.Contains(addresses, s.address()) {
+			return
 		}
 		a = &announcement{[]string{strings.Join(addresses, ",")}, time.Now().Add(announcementLifetime)}
 		s.announcement.Store(a)

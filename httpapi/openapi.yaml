@@ -1030,7 +1030,7 @@ components:
     Members:
       description: >-
         The addresses of the members, as `host:port,host:port`. Absent at a public endpoint, if the API key is
-        refused, and while the node knows no leader.
+        refused, and while the node knows no leader or is not in the list.
       schema: {type: string}
     Term:
       required: true
