@@ -72,3 +72,14 @@ async def test_client_stays_with_its_gateway_or_load_balancer(world: World, gate
         world.handlers["/v1/renew-many"] = lambda sent: asyncio.sleep(0, (*world.normal(sent), mark))
     await asyncio.sleep(10)
     assert set(world.dials) == {"a"}
+
+
+@on_fake_clock
+async def test_poll_during_a_brief_outage_does_not_move_to_another_life(world: World) -> None:
+    connect(world, "a:1,b:1,c:1")
+    world.identity["c"] = ("c1", "life2")
+    grant = await world.acquire(ttl=300)
+    world.down = {"a", "b"}
+    await asyncio.sleep(7)
+    grant.check()
+    assert world.sent("/v1/cluster")[-1].node == "c"

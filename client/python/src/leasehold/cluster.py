@@ -89,7 +89,6 @@ class Cluster:
         self._next_probe_at = 0.0
         self._waiters: dict[str, list[Waiter]] = {}  # by server, in the order of their next lookups
         self._announced = ""  # the latest list of members
-        self._announced_at = 0.0
         self._members: dict[str, asyncio.Task[None]] = {}  # those that are not configured, and their probes
         self._polling: asyncio.Task[None] | None = None
 
@@ -113,7 +112,6 @@ class Cluster:
 
     def _learn_members(self, source: str, announced: str) -> None:
         self._polling = self._polling or self.tasks.spawn(self._poll_members())
-        self._announced_at = now()
         previous, self._announced = self._announced, announced
         if announced == previous:
             return
@@ -145,12 +143,10 @@ class Cluster:
                 continue
             if not (self.searches or self.holdings.grants):
                 break
-            begun = now()
             for server in self.servers():
                 with suppress(Failure):
-                    await self._get(server, "/v1/cluster", PROBE_TIMEOUT)
-                if self._announced_at >= begun:
-                    break
+                    if await self.link.ask_for_members(server):
+                        break
         self._polling = None
 
     def is_configured(self, server: str) -> bool:

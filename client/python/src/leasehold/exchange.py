@@ -196,12 +196,27 @@ class Link:
                 self.gateways.add(server)
             await self._check_origin(server, request, incoming, lists_servers="X-Leasehold-Servers" in headers)
             request.early -= early  # the cluster itself has responded
-            members = incoming.headers.get("x-leasehold-members")
-            if members and self.identity.cluster and server not in self.gateways:
-                self.on_members(server, members)
+            self._report_members(server, incoming)
             if incoming.status >= 500 or incoming.status == 408:
                 raise _failure(request, incoming.status, await self.read(incoming))
             yield incoming
+
+    async def ask_for_members(self, server: str) -> bool:
+        """Report whether a server has named the members. Unlike `open`, this never moves the pin to another life."""
+        self.sent_at = now()
+        url = URL(server, "/v1/cluster")
+        headers = {"X-Leasehold-Key": self._config.key} if self._config.key else {}
+        async with time_limit(PROBE_TIMEOUT), self._transport.open(url, headers, None, lambda: None) as incoming:
+            await read_json(incoming)
+        return self._report_members(server, incoming)
+
+    def _report_members(self, server: str, incoming: Incoming) -> bool:
+        members = incoming.headers.get("x-leasehold-members")
+        is_own_node = Identity.of(incoming.headers) == self.identity and "x-leasehold-gateway" not in incoming.headers
+        if members and is_own_node:
+            self.on_members(server, members)
+            return True
+        return False
 
     async def _check_origin(self, server: str, request: Request, incoming: Incoming, lists_servers: bool) -> None:
         status, seen = incoming.status, Identity.of(incoming.headers)
