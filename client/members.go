@@ -43,7 +43,8 @@ func (api *API) learnMembers(server string, res response) {
 
 // pollMembers runs when the client has sent no request for maxQuiet. Its own requests restart that timer.
 func (api *API) pollMembers() {
-	if api.watches.Load() == 0 && len(api.tracker.names("")) == 0 {
+	isIdle := api.watches.Load() == 0 && len(api.tracker.names("")) == 0
+	if isIdle || api.closed.Load() {
 		return
 	}
 	api.mu.Lock()

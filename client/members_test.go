@@ -23,6 +23,19 @@ type changing struct {
 
 func (c *changing) set(members ...string) { c.members.Store(&members) }
 
+const streamLifetime = 20 * time.Second
+
+// heartbeats serves a stream without events, which ends after streamLifetime.
+func heartbeats(r *http.Request) (*http.Response, error) {
+	return streams(new([]string), func(r *http.Request, w *io.PipeWriter) {
+		defer w.Close()
+		end := time.Now().Add(streamLifetime)
+		for time.Now().Before(end) && sleep(r.Context(), time.Second) {
+			_, _ = io.WriteString(w, heartbeatFrame(0))
+		}
+	})(r)
+}
+
 func newChanging(leases endpoint) *changing {
 	c := new(changing)
 	serve := inCluster("c1", func(r *http.Request) (*http.Response, error) {
@@ -31,11 +44,7 @@ func newChanging(leases endpoint) *changing {
 			c.reads.Add(1)
 			return reply(wire.Cluster{})
 		case "/v1/events":
-			return streams(new([]string), func(r *http.Request, w *io.PipeWriter) {
-				for sleep(r.Context(), time.Second) {
-					_, _ = io.WriteString(w, heartbeatFrame(0))
-				}
-			})(r)
+			return heartbeats(r)
 		}
 		return leases(r)
 	})
@@ -111,6 +120,29 @@ func TestMembers_RenewingOrIdleClientDoesNotPoll(t *testing.T) {
 		time.Sleep(time.Hour)
 		if got := cluster.reads.Load(); got != 1 {
 			t.Errorf("the client has read the members %d times, want only its first discovery", got)
+		}
+	})
+}
+
+func TestMembers_ClosedClientDoesNotPollForABlockedWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newChanging(newGrants().RoundTrip)
+		c := clientOf(t, cluster.nodes, "a:1", "b:1")
+		var blocked atomic.Bool
+		block := func(string, error) {
+			blocked.Store(true)
+			<-t.Context().Done()
+		}
+		go func() {
+			for range c.API().Watch(t.Context(), WatchOptions{Moved: block}) {
+			}
+		}()
+		time.Sleep(streamLifetime + 2*time.Second)
+		c.Close()
+		before := cluster.reads.Load()
+		time.Sleep(time.Minute)
+		if got := cluster.reads.Load() - before; got != 0 || !blocked.Load() {
+			t.Errorf("%d requests followed Close, and the watch was blocked: %v; want 0 and true", got, blocked.Load())
 		}
 	})
 }
