@@ -146,3 +146,39 @@ func TestMembers_ClosedClientDoesNotPollForABlockedWatch(t *testing.T) {
 		}
 	})
 }
+
+func TestMembers_WatcherReturnsToItsBalancerIfMembersAreUnreachable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var members []wire.Member
+		nodes := network{"a:1": hang, "b:1": hang, "c:1": hang}
+		for address := range nodes {
+			members = append(members, wire.Member{Node: wire.Node{Address: address}})
+		}
+		serve := inCluster("c1", func(r *http.Request) (*http.Response, error) {
+			switch r.URL.Path {
+			case "/v1/status":
+				return reply(wire.Status{Role: "follower", Leader: &wire.Node{ID: "a", Address: "a:1"}})
+			case "/v1/cluster":
+				return reply(wire.Cluster{Members: members})
+			}
+			return heartbeats(r)
+		})
+		nodes["balancer:1"] = func(r *http.Request) (*http.Response, error) {
+			resp, err := serve(r)
+			if err == nil {
+				resp.Header.Set(membersHeader, "a:1,b:1,c:1")
+			}
+			return resp, err
+		}
+		c := clientOf(t, nodes, "balancer:1")
+		defer c.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		begun := time.Now()
+		for range c.API().Watch(ctx, WatchOptions{Moved: func(string, error) { cancel() }}) {
+		}
+		if gap := time.Since(begun) - streamLifetime; gap < 0 || gap > 2*time.Second {
+			t.Errorf("the watch continued %v after its stream had ended, want at most 2s", gap)
+		}
+	})
+}
