@@ -248,8 +248,6 @@ func (h *hedge) askForLeader(ctx context.Context, server string) string {
 	v := api.fetchStatus(ctx, server, probeTimeout)
 	switch {
 	case v.err != nil, !api.pin.observe(server, v.origin) && api.pin.isSettled():
-	case !h.request.leaderOnly && !api.servers.isGiven(v.leader):
-		return server // behind a load balancer, the leader's own address may be unreachable
 	case v.leader != "" && api.servers.checkRedirect(server, v.leader, *api.key.Load()) == nil:
 		api.servers.setLeader(v.leader)
 		return v.leader

@@ -37,27 +37,53 @@ func (api *API) learnMembers(server string, res response) {
 	if previous == "" || previous == res.members {
 		return // until the members change, the given servers and discoverMembers are enough
 	}
-	s.setMembers(server, strings.Split(res.members, ","))
-	api.prefetch(s.all()) // a failover must not wait for a slow name server
+	if api.adoptMembers(server, res) {
+		return
+	}
+	// Behind a load balancer, the members may be unreachable, and would then delay every failover.
+	scheme, _, _ := strings.Cut(server, ":")
+	var members []string
+	for address := range strings.SplitSeq(res.members, ",") {
+		members = append(members, baseURL(scheme, address))
+	}
+	go api.readMembers(members)
+}
+
+// adoptMembers starts to use the members in a response, if a member has sent it from its own address.
+func (api *API) adoptMembers(server string, res response) (adopted bool) {
+	addresses := strings.Split(res.members, ",")
+	if res.gateway || !slices.Contains(addresses, host(server)) {
+		return false
+	}
+	api.servers.setMembers(server, addresses)
+	api.prefetch(api.servers.all()) // a failover must not wait for a slow name server
+	return true
 }
 
 // pollMembers runs when the client has sent no request for maxQuiet. Its own requests restart that timer.
 func (api *API) pollMembers() {
-	isIdle := api.watches.Load() == 0 && len(api.tracker.names("")) == 0
-	if isIdle || api.closed.Load() {
-		return
+	if api.watches.Load() > 0 || len(api.tracker.names("")) > 0 {
+		api.readMembers(api.servers.order())
 	}
+}
+
+// readMembers asks one server after another, until a server names the members.
+func (api *API) readMembers(servers []string) {
 	api.mu.Lock()
 	shared := api.shared
 	api.mu.Unlock()
 	r := clusterRequest()
-	for _, server := range api.servers.order() {
+	for _, server := range servers {
+		if api.closed.Load() {
+			return
+		}
 		ctx, cancel := context.WithTimeout(shared, healthTimeout)
 		o := api.roundTrip(ctx, server, server+r.path, r) // exchange might move to another cluster
 		cancel()
 		if o.members != "" && api.pin.refusal(server, o.origin) == nil {
-			api.learnMembers(server, o.response)
-			api.discoverMembers(server)
+			if !api.adoptMembers(server, o.response) {
+				api.learnMembers(server, o.response)
+			}
 			return
 		}
 	}
@@ -71,7 +97,7 @@ const (
 	discoveryDelay    = time.Second
 )
 
-// discoverMembers requests the members from a node that has just responded, if a refresh is due.
+// discoverMembers requests the members from a leader that has just responded, if a refresh is due.
 // That also works with a gateway, and with an older node, which does not send membersHeader.
 func (api *API) discoverMembers(leader string) {
 	if api.background == nil || !api.servers.shouldRefreshMembers(leader) || !api.background.enter() {

@@ -182,3 +182,29 @@ func TestMembers_WatcherReturnsToItsBalancerIfMembersAreUnreachable(t *testing.T
 		}
 	})
 }
+
+func TestMembers_WaiterBehindABalancerLearnsOnlyReachableMembers(t *testing.T) {
+	for _, isReachable := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newChanging(queueing(newGrants().RoundTrip))
+			node := cluster.nodes["a:1"]
+			cluster.nodes["balancer:1"] = func(r *http.Request) (*http.Response, error) {
+				forwarded := r.Clone(r.Context())
+				forwarded.URL.Host = "a:1"
+				return node(forwarded)
+			}
+			if !isReachable {
+				cluster.nodes["a:1"], cluster.nodes["c:1"] = hang, hang
+			}
+			c := clientOf(t, cluster.nodes, "balancer:1")
+			defer c.Close()
+			go c.Acquire(t.Context(), "x", AcquireOptions{Wait: time.Minute})
+			time.Sleep(5 * time.Second)
+			cluster.set("a:1", "c:1")
+			time.Sleep(10 * time.Second)
+			if got := c.api.servers.all(); slices.Contains(got, "http://c:1") != isReachable {
+				t.Errorf("the waiter knows %v, and c:1 is reachable: %v", got, isReachable)
+			}
+		})
+	}
+}

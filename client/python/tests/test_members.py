@@ -77,8 +77,8 @@ async def test_client_stays_with_its_gateway_or_load_balancer(world: World, gate
 @on_fake_clock
 async def test_poll_during_a_brief_outage_does_not_move_to_another_life(world: World) -> None:
     connect(world, "a:1,b:1,c:1")
-    world.identity["c"] = ("c1", "life2")
     grant = await world.acquire(ttl=300)
+    world.identity["c"] = ("c1", "life2")
     world.down = {"a", "b"}
     await asyncio.sleep(7)
     grant.check()

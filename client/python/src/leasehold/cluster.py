@@ -145,7 +145,7 @@ class Cluster:
                 break
             for server in self.servers():
                 with suppress(Failure):
-                    if await self.link.ask_for_members(server):
+                    if server not in self.link.foreign and await self.link.ask_for_members(server):
                         break
         self._polling = None
 
