@@ -20,16 +20,32 @@ test('the value of a variable stays text', () => {
 
 test('other syntax of a shell is refused with its reason', () => {
   for (const [text, reason] of [
-    ['a | jq', /no pipes/], ['a > b', /no files/], ['a && b', /line of its own/], ['A=$(a)', /Type the value/], ['a "$(b)"', /Type the value/],
+    ['a | jq .token', /no pipes/], ['a > b', /no files/], ['a && b', /line of its own/], ['A=$(a)', /Type the value/], ['a "$(b)"', /Type the value/],
     ['a `b`', /Type the value/], ['a \'b', /not closed/], ['a “b”', /typographic/], ['a $A', /A is not set/],
     ['a'.repeat(maxLength + 1), /longer than/], ['a "$L$L"', /longer than/], ['a $L $L', /longer than/],
   ]) assert.throws(() => wordsOf(text, { L: 'x'.repeat(maxLength * 0.6) }), reason, text.slice(0, 20));
+});
+
+test('the output of a command can go to a variable or to jq', () => {
+  const [saving, piped, plain] = commandsOf(`A=$(get $B | awk '$1 == "token" { print $2 }')\nb | jq '.'; c`, new Map([['B', 'x']]));
+  assert.deepEqual([saving.words, saving.saves], [['get', 'x'], { name: 'A', field: 'token' }]);
+  assert.deepEqual([piped.words, piped.indents, plain.indents], [['b'], true, false]);
+});
+
+test('the refusal of pasted text names the character to change', () => {
+  for (const [flags, reason] of [
+    ['^\n -d {}', /A \^ continues/], ['`\n -d {}', /A ` continues/], ['\\ -d {}', /space follows/], ['-s\\ \n-d {}', /space follows/],
+    ["-d $'{}'", /Remove the \$ before/], ['–d {}', /dash – with -/], ['-d ‘{}’', /quote ‘ with/], ["-d '{“a”:1}'", /quote “/],
+    [`-d '{\\"a\\":1}'`, /Remove the \\ before/], ['-X post', /-X POST/],
+  ]) assert.throws(() => curl(`127.0.0.1:8001 ${flags}`), reason, flags);
+  assert.equal(curl(`127.0.0.1:8001 -d '{"a":"“b”"}'`).body, '{"a":"“b”"}');
 });
 
 test('curl accepts its flags in each of their forms', () => {
   for (const line of [
     '-sSL -i -X PUT -H "A: b" -d {} localhost:8002/v1/x?y=1',
     'http://127.0.0.1:8002/v1/x?y=1 --noproxy * --location --include --request PUT --header A:b --json {}',
+    '--url 127.0.0.1:8002/v1/x?y=1 --compressed -vL -X PUT -H A:b --data-binary {} | jq .',
     '-LiXPUT -HA:b -sd{} 127.0.0.1:8002/v1/x?y=1',
   ]) {
     const { url, headers, ...rest } = curl(line);
@@ -43,7 +59,7 @@ test('curl refuses every address but those of the nodes, and what it cannot send
     assert.throws(() => curl(address), /only the nodes in this tab/, address);
   }
   for (const [flags, reason] of [
-    ['-o a', /does not have the flag -o/], ['-sv', /does not have the flag -sv/], ['-d', /needs a value/], ['-d @a', /no files/], ['a', /exactly one address/],
+    ['-o a', /does not have the flag -o/], ['-sk', /does not have the flag -sk/], ['-d', /needs a value/], ['-d @a', /no files/], ['a', /exactly one address/],
     ['-X "GET /"', /needs a method/], ['-H "A: b\nC: d"', /needs a header/],
   ]) assert.throws(() => curl(`127.0.0.1:8001 ${flags}`), reason, flags);
 });
