@@ -14,6 +14,7 @@ import (
 const demoLease = "demo/workers"
 
 type registerState struct {
+	Value  string
 	Writes []struct {
 		Index, Token uint64
 		Verdict      string
@@ -82,12 +83,14 @@ func TestFreezeScenarioReplaysARealRun(t *testing.T) {
 	p.waitForText(".belief", "“I hold the lease.”")
 	p.waitForText(".truth", "Bob holds the lease.")
 	p.waitForText(".strip text", "alice → bob")
+	p.waitForText(".counter", "Counter "+c.readRegister(demoLease).Value)
 	p.checkAccessibility("the rejected write")
 
 	p.linger()
 	p.click("Repeat without tokens")
 	p.waitForText(".guide", "stale write is accepted")
 	p.waitForText(".verdict", "overwrote Bob’s data")
+	p.waitForText(".counter", " → "+c.readRegister(demoLease).Value)
 	p.resize(375, 800)
 	p.checkWidth("the accepted stale write")
 	p.linger()

@@ -24,7 +24,7 @@ import { ends, revealsHolder } from './watch.mjs';
  * @property {string} id All its request IDs start with this.
  * @property {number} ttl
  * @property {Moment[]} moments Oldest first.
- * @property {number[]} written The indexes of its accepted writes. The log does not name the author of a write.
+ * @property {{index: number, value: number}[]} written Its accepted writes. An event has neither the author nor the value.
  */
 
 /** @typedef {{watch: Watch, diaries: Diary[]}} Recording */
@@ -62,6 +62,7 @@ import { ends, revealsHolder } from './watch.mjs';
  * @property {number} token 0 if none was sent.
  * @property {Actor | null} actor
  * @property {boolean} accepted
+ * @property {number} [value] The counter, if a client in the web UI has written it.
  * @property {number} highest The highest token that the register is known to have accepted before.
  * @property {boolean} stale Whether its author is known not to have held the lease.
  */
@@ -212,12 +213,12 @@ function addRenewal(live, { timer }, t) {
  */
 function writesOf(events, grants, actors) {
   const byToken = new Map(grants.map((grant) => [grant.token, grant]));
-  const authors = new Map(actors.flatMap((actor) => actor.diary?.written.map((index) => [index, actor]) ?? []));
+  const reported = new Map(actors.flatMap((actor) => actor.diary?.written.map(({ index, value }) => [index, { actor, value }]) ?? []));
   let highestSoFar = 0;
   return events.filter((event) => event.register).map(({ t, index, kind, token = 0 }) => {
-    const actor = authors.get(index) ?? byToken.get(token)?.actor ?? null;
+    const { value, actor = byToken.get(token)?.actor ?? null } = reported.get(index) ?? {};
     const grant = token ? byToken.get(token) : grants.findLast((other) => other.actor === actor && other.token < index);
-    const write = { t, index, token, actor, accepted: kind === 'written', highest: highestSoFar, stale: (grant?.end?.index ?? Infinity) < index };
+    const write = { t, index, token, actor, value, accepted: kind === 'written', highest: highestSoFar, stale: (grant?.end?.index ?? Infinity) < index };
     if (write.accepted) highestSoFar = Math.max(highestSoFar, token);
     return write;
   });

@@ -1,5 +1,6 @@
-// A client of the Fencing view, such as Alice. It acquires a lease, renews it, and writes to
-// a register with its token. It knows only the responses to its own requests.
+// A client of the Fencing view, such as Alice. It acquires a lease, renews it, and increments
+// a counter in a register. It reads the counter once per grant, because it trusts the lease to keep
+// other writers out. It knows only the responses to its own requests.
 //
 // One loop owns the client, which is in one of these states:
 //
@@ -161,9 +162,11 @@ export class Client {
 
   /** Works until the client learns that it has lost the lease. */
   async #hold() {
+    let counter = await this.#read();
+    if (counter === null) return this.#note({ state: 'idle', note: 'The register could not be read.' });
     while (await this.#rest(workTime)) {
       const began = performance.now() - workTime;
-      await this.#write();
+      await this.#write(++counter);
       if (this.now.state !== 'holding') break;
       await sleep(began + period - performance.now(), this.#stopping.signal);
       if (this.#running && !this.now.frozen) await this.#renew();
@@ -171,10 +174,23 @@ export class Client {
     }
   }
 
-  async #write() {
+  /** Returns the counter, or null if it cannot be read. Any other content of the register counts as 0. */
+  async #read() {
+    const { api, subject } = this.#environment;
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
+      /** @type {Result<{value: string}>} */
+      const result = await api.requestLeader(`/v1/registers/${subject.register}`, { timeout: requestTimeout });
+      if (result.ok) return /^\d{1,9}$/.test(result.body.value) ? Number(result.body.value) : 0;
+      if (!await this.#rest(retryDelay)) break;
+    }
+    return null;
+  }
+
+  /** @param {number} value */
+  async #write(value) {
     const { api, subject, sendsTokens } = this.#environment;
     const { token } = this.now;
-    const body = { value: `${this.diary.holder} was here`, ...(sendsTokens() && { token }) };
+    const body = { value: String(value), ...(sendsTokens() && { token }) };
     /** @returns {Promise<Result<{index: number}>>} */
     const send = () => api.requestLeader(`/v1/registers/${subject.register}`, { method: 'PUT', body, timeout: requestTimeout });
     let result = await send();
@@ -182,7 +198,7 @@ export class Client {
     for (let attempt = 1; attempt < maxAttempts && !result.ok && result.body.code === 'no_leader' && await this.#rest(retryDelay); attempt++) {
       result = await send();
     }
-    if (result.ok) this.diary.written = [...this.diary.written, result.body.index].slice(-maxRecords);
+    if (result.ok) this.diary.written = [...this.diary.written, { index: result.body.index, value }].slice(-maxRecords);
     if (this.now.frozen || !this.#running) return; // it will wake up before its next write
     if (!result.ok && result.status === 412) this.#note({ state: 'idle', note: `The register rejected a write with token ${token}.` });
     this.after('write');

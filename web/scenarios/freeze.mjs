@@ -38,7 +38,7 @@ export const freeze = {
   pitch: 'Pause a lease holder past its TTL and see its late write rejected.',
   view: 'fencing',
   steps: [
-    ['Alice holds the lease', 'She renews it every second and sends her token with each write. Bob waits in the queue.'],
+    ['Alice holds the lease', 'She renews it every second, increments a counter, and sends her token with each write. Bob waits in the queue.'],
     ['Alice freezes', 'She stops between renewing and writing, as in a long garbage collection pause. The cluster only sees that her renewals stop.'],
     ['The lease passes to Bob', 'When the TTL runs out, one entry expires Alice’s lease and grants it to Bob. After his first write, the register requires his token or a higher one.'],
     ['Alice wakes up, and her write is rejected', 'She does not know that her lease has expired. Only the fencing token stops her from overwriting Bob’s data.'],
@@ -68,7 +68,7 @@ async function withTokens(app, run) {
 
   const frozen = await untilFrozen(run, take);
   playback.stop = frozen.t - 300;
-  await run.show(1, holds[0], `She renews it every second and sends token ${frozen.token} with each write. Bob waits in the queue.`);
+  await run.show(1, holds[0], `She renews it every second, increments a counter, and sends token ${frozen.token} with each write. Bob waits in the queue.`);
 
   playback.stop = frozen.t + clientTTL / 2;
   await run.show(2, ...freezes);
@@ -100,7 +100,7 @@ async function withoutTokens(app, run) {
   run.working(3, 'The lease passes to Bob', 'Bob writes, but nothing tells the register that the holder has changed.');
   const write = await untilAliceWrites(run, take);
   await run.show(4, 'Without tokens, Alice’s stale write is accepted',
-    `Entry ${write.index} overwrites Bob’s data, and nobody gets an error. The lease worked correctly, but a lease alone cannot protect the data.`, 'Finish');
+    `Entry ${write.index} sets the counter back to ${write.value}, so Bob’s work is lost, and nobody gets an error. The lease worked correctly, but a lease alone cannot protect the data.`, 'Finish');
 }
 
 /**

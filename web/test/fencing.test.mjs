@@ -9,7 +9,7 @@ const spansOf = (story, holder) => story.actors.find((actor) => actor.holder ===
 
 function diary(holder, changes, written = []) {
   let moment = { state: 'idle', frozen: false, token: 0, confirmedAt: 0, note: '' };
-  return { holder, id: `${holder}-`, ttl: 5000, written, moments: changes.map((change) => (moment = { ...moment, ...change })) };
+  return { holder, id: `${holder}-`, ttl: 5000, written: written.map((index) => ({ index, value: 1 })), moments: changes.map((change) => (moment = { ...moment, ...change })) };
 }
 
 // Alice stops after her renewal at 3 s, and her lease passes to Bob at 8 s.

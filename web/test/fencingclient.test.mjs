@@ -36,6 +36,8 @@ for (const inFlight of ['a write', 'a renewal']) {
   test(`a holder that is frozen during ${inFlight} sends nothing, and writes first when it wakes up`, async (t) => {
     const { client, pending, passTime, expect } = startClient(t);
     (await expect('/v1/acquire')).respond(grant);
+    (await expect('/v1/registers/r')).respond({ code: 'no_leader' }, 503);
+    (await expect('/v1/registers/r')).respond({ value: '7' });
     let request = await expect('/v1/registers/r');
     if (inFlight === 'a renewal') {
       request.respond({ index: 5 });
@@ -47,7 +49,7 @@ for (const inFlight of ['a write', 'a renewal']) {
     assert.deepEqual(pending, []);
     client.wake();
     const late = await expect('/v1/registers/r');
-    assert.equal(late.body.token, 4);
+    assert.deepEqual(late.body, { value: '9', token: 4 });
     late.respond({ code: 'stale_token' }, 412);
     await passTime();
     assert.equal(client.now.state, 'idle');

@@ -1,4 +1,4 @@
-// The card with the register's verdicts.
+// The card with the register's value and verdicts.
 
 import { notableWrite } from '../../model/fencing.mjs';
 import { cardHead, userText } from '../controls.mjs';
@@ -11,6 +11,9 @@ import { isolate, nameOf, toneOf } from './holders.mjs';
 /** @import { Child } from '../dom.mjs' */
 
 const rowCount = 3;
+
+// The event of a write can arrive this many milliseconds before its author reports the value.
+const reportDelay = 500;
 
 /**
  * @param {Story} story
@@ -67,15 +70,29 @@ function verdict(write, story, watch) {
   const [title, detail] = explain(write, story, watch);
   return h('div.row.verdict', { class: !write.accepted || write.stale ? 'red' : toneOf(write.actor) },
     drawing(40, 40, at(20, 20, verdictMark(write), '', 1.8)),
-    h('div', null, h('b', null, title), h('p', null, detail)));
+    h('div', null, h('b', null, title), h('p', null, detail)),
+    counter(story));
+}
+
+/**
+ * Draws the counter of the clients in the web UI, with its previous value if it has gone back.
+ * @param {Story} story
+ */
+function counter({ writes, t }) {
+  const known = writes.filter((write) => write.accepted && (write.value !== undefined || t - write.t > reportDelay));
+  const value = known.at(-1)?.value;
+  if (value === undefined) return null;
+  const previous = known.at(-2)?.value ?? 0;
+  return h('p.counter.push', null, 'Counter', value < previous ? h('strong.bad', null, `${previous} → ${value}`) : h('strong', null, value));
 }
 
 /** @param {Write} write */
-function row({ index, actor, token, accepted, stale }) {
+function row({ index, actor, token, value, accepted, stale }) {
   return h('li.write', { key: index },
     h('span.dim.num', null, `Entry ${index}`),
     actor ? h('b.clip', null, userText(actor.holder)) : h('span.dim', null, 'unknown'),
-    h('span', null, h('span.chip', { class: token > 0 && toneOf(actor) }, token ? `token ${token}` : 'no token')),
+    h('span', null, h('span.chip', { class: token > 0 && toneOf(actor) }, token ? `token ${token}` : 'no token'),
+      value !== undefined && h('span.num.wide', null, ` wrote ${value}`)),
     accepted
       ? h('span.row', { class: stale && 'bad' }, icon('ok'), stale ? h('b', null, 'Accepted, stale') : 'Accepted')
       : h('b.row.bad', null, icon('close'), '412 stale_token'));
