@@ -83,7 +83,9 @@ function draw() {
   ]);
   const title = `${headline(app.cluster)[0].text} · leasehold`;
   if (document.title !== title) document.title = title;
-  if (app.pendingFocus) /** @type {HTMLElement | null} */ (root.querySelector(app.pendingFocus))?.focus();
+  // A frame that takes the focus would scroll the page around it.
+  const mayFocus = window.top === window || document.hasFocus();
+  if (app.pendingFocus && mayFocus) /** @type {HTMLElement | null} */ (root.querySelector(app.pendingFocus))?.focus();
   app.pendingFocus = '';
 }
 

@@ -15,7 +15,8 @@ import { lastAtMost } from './steps.mjs';
 /** @import { Recording } from './recording.mjs' */
 
 // The live view trails the clock by the shorter delay, and by up to the longer one while polls are late.
-const [liveDelay, longestDelay] = [300, 1000];
+const liveDelay = 300;
+export const longestDelay = 1000;
 
 // A replay compresses pauses, so that it takes no longer than a recording of this length would in slow motion.
 const nominalLength = 10;

@@ -201,10 +201,12 @@ function scrubber({ player, cluster }, frame, lanes, height) {
   const drag = (/** @type {PointerEvent} */ event) => {
     const slider = /** @type {HTMLElement} */ (event.currentTarget);
     const box = slider.getBoundingClientRect();
-    const to = (((event.clientX - box.left) / box.width) * width - left) / (right - left);
+    // Older versions of WebKit ignore the zoom in a rectangle. In other browsers, this factor is 1.
+    const scale = document.body.getBoundingClientRect().width / document.documentElement.clientWidth;
+    const to = (((event.clientX * scale - box.left) / box.width) * width - left) / (right - left);
     if (event.type === 'pointerdown') {
       // A finger that scrolls the page must not rewind it, so it has to start on the track.
-      if (event.button !== 0 || (event.pointerType === 'touch' && ((event.clientY - box.top) / box.height) * height < bottom - 20)) return;
+      if (event.button !== 0 || (event.pointerType === 'touch' && ((event.clientY * scale - box.top) / box.height) * height < bottom - 20)) return;
       slider.setPointerCapture(event.pointerId);
     }
     if (!slider.hasPointerCapture(event.pointerId)) return;

@@ -1,7 +1,9 @@
 // The actions on leases: acquire, renew, release and revoke.
 
 import { readerSlots } from '../../model/leases.mjs';
+import { longestDelay } from '../../model/player.mjs';
 import { count, failureText } from '../../model/words.mjs';
+import { sleep } from '../../net/api.mjs';
 import { curl } from '../../net/commands.mjs';
 import { longestWait, maxWaits } from '../../net/leaseclient.mjs';
 import { manualTTL } from '../../net/manual.mjs';
@@ -143,8 +145,11 @@ export function askToAcquireAt(app, id) {
     submit(fields) {
       if (transcript.inFlight > maxWaits) return 'Browsers limit their connections, so wait until one of your requests has its response.';
       const request = requestOf(fields);
-      transcript.addRequest(id, 'acquire', request, leaseClient.acquire(request, id)).then((result) => app.notify(
-        `${inSentence(request.holder)} got ${responseText(result)} from ${id}. ${result.ok ? '' : capitalize(result.body.detail.replace(/\.?$/, '.'))}`, { bad: !result.ok }));
+      transcript.addRequest(id, 'acquire', request, leaseClient.acquire(request, id)).then(async (result) => {
+        // The view trails the clock. A grant must not seem to come before its entry has been replicated.
+        if (result.ok) await sleep(longestDelay);
+        app.notify(`${inSentence(request.holder)} got ${responseText(result)} from ${id}. ${result.ok ? '' : capitalize(result.body.detail.replace(/\.?$/, '.'))}`, { bad: !result.ok });
+      });
       return '';
     },
   });
