@@ -3,6 +3,7 @@
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 SEEDS ?= 2000
 PORT = 8200
+REPOSITORY =
 LAST_RELEASE = $(shell head -n 3 scripts/releases.txt)
 SOLUTIONS := examples/exercises/solutions
 
@@ -49,10 +50,10 @@ cluster: build ## start a local cluster (NODES=3 or 5; SLOW=1 or 0)
 	scripts/cluster.sh $(strip start $(NODES) $(if $(SLOW),$(if $(filter 0 no off false,$(SLOW)),--no-slow,--slow)))
 
 playground: ## build dist/playground, and serve it on loopback (PORT=8200)
-	@go run ./web/playground -port '$(PORT)'
+	@go run ./web/playground -port '$(PORT)' -repository '$(REPOSITORY)'
 
 dist/playground:
-	@go run ./web/playground
+	@go run ./web/playground -repository '$(REPOSITORY)'
 
 status: ## show the nodes of the local cluster, and any partition
 	@scripts/cluster.sh status

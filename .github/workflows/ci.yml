@@ -121,7 +121,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with: {go-version: '1.26', check-latest: true}
-      - run: make dist/playground
+      - run: make dist/playground REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - uses: actions/upload-pages-artifact@v5
         with: {path: dist/playground}
       - id: publish

@@ -23,8 +23,16 @@ var buildPlayground = sync.OnceValues(func() ([]byte, error) {
 
 var nodeLogLine = regexp.MustCompile(`^\S+ \[[A-Z]+\] +n\d`)
 
-// openPlayground serves the playground under a path prefix, and opens it with its terminal.
+// openPlayground opens the playground with its terminal.
 func openPlayground(t *testing.T, query string) *page {
+	t.Helper()
+	p := visitPlayground(t, query)
+	p.click("Terminal")
+	return p
+}
+
+// visitPlayground serves the playground under a path prefix, and waits until it has started.
+func visitPlayground(t *testing.T, query string) *page {
 	t.Helper()
 	needChromium(t)
 	if out, err := buildPlayground(); err != nil {
@@ -35,7 +43,6 @@ func openPlayground(t *testing.T, query string) *page {
 	p := open(t, server.URL+"/course/raft/"+query)
 	p.expectMessages(func(m chromedp.ConsoleMessage) bool { return nodeLogLine.MatchString(m.Text) })
 	p.waitForText("#bar", "A reload starts a new cluster")
-	p.click("Terminal")
 	return p
 }
 
@@ -70,9 +77,6 @@ func TestPlayground_KeepsALeaseThroughCrashes(t *testing.T) {
 	p := openPlayground(t, "")
 	p.waitForStatus("Leader: n", "5 of 5 nodes up")
 	p.enter(curlLines(t, "README.md")[0], `"token": 4,`)
-	tour := curlLines(t, "docs/tour.md")
-	p.enter(tour[1], `"code": "held",`)
-	p.enter("ALICE=4\n"+tour[2], `"kind": "acquire",`)
 	p.enter(`curl -L 127.0.0.1:8002/v1/acquire -d '{"name":"a","holder":"<b>x</b>","ttl_ms":1000}'`, `"holder": "<b>x</b>",`)
 	p.checkAccessibility("the playground with its terminal")
 
@@ -93,7 +97,7 @@ func TestPlayground_KeepsALeaseThroughCrashes(t *testing.T) {
 	p.enter("make cluster", "started n2", "started n5")
 	p.waitForStatus("Leader: n", "5 of 5 nodes up")
 	eventually(t, func() error { // A new leader serves reads only after it has committed its first entries.
-		p.enter("curl -L 127.0.0.1:8001/v1/leases/jobs/nightly")
+		p.enter("curl -L 127.0.0.1:8001/v1/leases/jobs/daily")
 		if got := p.terminalOutput(); !strings.Contains(got, `"holder": "alice", "token": 4,`) {
 			return fmt.Errorf("the lookup printed %s, want alice's lease with token 4", got)
 		}
@@ -103,6 +107,41 @@ func TestPlayground_KeepsALeaseThroughCrashes(t *testing.T) {
 	for _, size := range [][2]int64{{1366, 768}, {1024, 768}, {768, 1024}, {390, 800}} {
 		p.resize(size[0], size[1])
 		p.checkWidth(fmt.Sprint("the playground at ", size))
+	}
+}
+
+func TestPlayground_RejectsTheWriteOfAPausedHolder(t *testing.T) {
+	p := openPlayground(t, "")
+	// The holder spends nearly all its time between a read and a write. If the pause falls outside that time,
+	// the holder notices its loss without writing, and the attempt is repeated.
+	eventually(t, func() error {
+		p.enter("leasehold hold --holder alice --ttl 5s --wait 1m --count n --work 3s job &")
+		p.waitForText("#terminal .output", "read")
+		p.enter("kill -STOP $!; leasehold hold --holder bob --wait 1m --for 1ms job; echo exit $?", "exit 0")
+		p.enter("kill -CONT $!")
+		p.waitForNoText("#terminal .head", "Stop")
+		p.waitForText("#terminal pre", "lost")
+		p.enter("leasehold register get n")
+		if got := p.terminalOutput(); !strings.Contains(got, " 1 refused") {
+			return fmt.Errorf("the register is %s, want one refused write", got)
+		}
+		return nil
+	})
+}
+
+func TestPlayground_NamesTheCauseOfARefusal(t *testing.T) {
+	p := openPlayground(t, "?manual")
+	for line, want := range map[string]string{
+		"leasehold exec job -- true":                      "starts other programs",
+		"leasehold register put r -":                      "no standard input",
+		"leasehold get --key-file k a":                    "no files",
+		"leasehold get --server https://127.0.0.1:8001 a": "only the nodes in this tab",
+		"leasehold acquire; echo exit $?":                 "exit 2",
+		"make lab N=0":                                    "need a local cluster",
+		"CURL 127.0.0.1:8001":                             "lower case",
+		"kill -STOP 7":                                    "No running command",
+	} {
+		p.enter(line, want)
 	}
 }
 
@@ -135,7 +174,7 @@ func TestPlayground_KeepsSnapshotsAndPartitionsThroughRestarts(t *testing.T) {
 	p.enter(curlLines(t, "README.md")[0], `"token": 4,`)
 	p.enter("scripts/cluster.sh compact n1\nscripts/cluster.sh start n5", "up to index 4")
 	p.waitFor("fetch(new URL('nodes/n5/v1/status', location).href).then((r) => r.json()).then((s) => window.index = s.snapshot_index), window.index === 4")
-	p.enter("scripts/cluster.sh restart n5\ncurl 127.0.0.1:8005/v1/leases/jobs/nightly?consistency=stale", `"holder": "alice",`)
+	p.enter("scripts/cluster.sh restart n5\ncurl 127.0.0.1:8005/v1/leases/jobs/daily?consistency=stale", `"holder": "alice",`)
 
 	p.enter("scripts/cluster.sh pause n4\nscripts/cluster.sh kill n5\nscripts/cluster.sh partition n4,n5", "n4 n5 | n1 n2 n3")
 	p.enter("scripts/cluster.sh resume n4\nscripts/cluster.sh start n5\nmake status", "n1: cut to n4,n5", "n4: cut to n1,n2,n3", "n5: cut to n1,n2,n3")
@@ -154,9 +193,14 @@ func TestPlayground_EndsFaultsAsTheScriptDoes(t *testing.T) {
 	p.enter("restart n1; limit n1 1; limit n1 2; status", "3 n1: entry_limit 2 to all nodes n3: cut to all nodes")
 
 	p.enter(`curl -X PUT 127.0.0.1:8003/v1/faults -H 'Connection: keep-alive'`, `"status": 405,`)
+	const cut = "bin/leasehold fault cut --peers n4 --for 24h --server 127.0.0.1:8002"
+	p.enter("leasehold fault heal f9 --server 127.0.0.1:8002; leasehold fault list; "+cut+"; status", "n2: cut to n4")
+	p.waitForText(".transcript", cut)
 	p.waitForNoText(".transcript", "Incomplete")
 	p.enter(`curl -X DELETE 127.0.0.1:8003/v1/faults`)
 	p.waitForText(".transcript", "# Incomplete")
+	p.enter("leasehold acquire --timeout 1s a")
+	p.waitForText(".transcript", "cannot replay a leasehold command")
 }
 
 // A frame of another site draws nothing while it is out of sight.

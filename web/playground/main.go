@@ -8,15 +8,19 @@
 //
 // Go cannot stop the goroutines of one node among several, so each node is a WebAssembly instance of
 // its own. An instance runs only while JavaScript calls it. A pause withholds those calls, and a crash
-// drops the instance without any cleanup. Start reading at site/page.mjs.
+// drops the instance without any cleanup. Each leasehold command in the terminal is an instance too.
+// Start reading at site/page.mjs.
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
+	"regexp"
+	"strings"
 	"time"
 )
 
@@ -24,8 +28,13 @@ const directory = "dist/playground"
 
 func main() {
 	port := flag.String("port", "", "serve the directory on this `port` of 127.0.0.1 after building it")
+	var repository string
+	flag.Func("repository", "link to the repository and its manual at this `URL`", func(value string) (err error) {
+		repository, err = parseRepository(value)
+		return err
+	})
 	flag.Parse()
-	err := build(directory)
+	err := build(directory, repository)
 	if err == nil && *port != "" {
 		err = serve(directory, *port)
 	}
@@ -33,6 +42,17 @@ func main() {
 		fmt.Fprintln(os.Stderr, "playground:", err)
 		os.Exit(1)
 	}
+}
+
+// webAddress excludes a user name, because the address of a clone can contain a password.
+var webAddress = regexp.MustCompile(`^https?://[^\s@?#]+$`)
+
+// parseRepository returns the address of a repository's web page, or "" if none is given.
+func parseRepository(address string) (string, error) {
+	if address != "" && !webAddress.MatchString(address) {
+		return "", errors.New("must have the form https://HOST/PATH, without a user name or a query")
+	}
+	return strings.TrimSuffix(strings.TrimRight(address, "/"), ".git"), nil
 }
 
 func serve(dir, port string) error {

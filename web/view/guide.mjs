@@ -15,6 +15,9 @@ import { icon } from './shapes.mjs';
 /** @type {Pick<Scenario, 'name' | 'icon' | 'teaser' | 'pitch'>} */
 const paper = { name: 'The paper’s cases', icon: 'hand', teaser: 'Figure 8 and four more', pitch: 'Predict a split vote, Figures 7 and 8, and more, step by step.' };
 
+/** @type {Pick<Scenario, 'name' | 'icon' | 'pitch'>} */
+const tour = { name: 'Take the tour', icon: 'play', pitch: 'Let a lease expire, then break the cluster.' };
+
 const numerals = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine'];
 
 /**
@@ -124,11 +127,12 @@ export function welcome(app) {
   const processes = size === 1
     ? 'One real process has elected itself and is ready to grant leases.'
     : `${numerals[size] ?? size} real ${host.isPlayground ? 'nodes in this tab' : 'processes'} have elected a leader and are ready to grant leases.`;
+  const picks = app.tour ? [{ ...tour, onclick: () => app.tour?.toggle() }, ...picksOf(app)] : picksOf(app);
   return h('section.welcome', { key: 'welcome', 'aria-label': 'Welcome' },
     h('div', null,
       h('h2', null, 'Your Raft cluster is running.'),
-      h('p', null, `${processes} Click a node to break something, or start with a guided scenario.`)),
-    picksOf(app).map((scenario, i) => h('button', { type: 'button', class: i === 0 && 'on', onclick: scenario.onclick },
+      h('p', null, `${processes} Click a node to break something, or start with ${app.tour ? 'the tour' : 'a guided scenario'}.`)),
+    picks.map((scenario, i) => h('button', { type: 'button', class: i === 0 && 'on', onclick: scenario.onclick },
       h('span.row', null, icon(scenario.icon), h('b', null, scenario.name)),
       h('span.pitch', null, scenario.pitch),
       h('span.row', null, i === 0 ? 'Start here' : 'Start', icon('go')))));

@@ -5,20 +5,24 @@ import { button } from '../../view/controls.mjs';
 import { showDialog } from '../../view/dialogs.mjs';
 import { h, render } from '../../view/dom.mjs';
 import { nodesThatAre, send } from './connection.mjs';
+import { externalLink } from './tour.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Terminal } from './terminal.mjs' */
+
+/** @typedef {{repository: string, manual: string}} Links Both are empty if the build was not given the repository. */
 
 // The computer counts as too slow while more than a few of the recent requests to a node were slow.
 const [slowResponse, samplePeriod] = [500, 1000];
 const [toleratedSamples, samples] = [3, 20];
 
-const explainLocalCluster = () => showDialog({
+const explainLocalCluster = (/** @type {Links} */ { repository }) => showDialog({
   title: 'Run leasehold on your computer',
   body: [
     h('p', null, 'These nodes run the real code of leasehold and hashicorp/raft. But they share one thread of your browser, and their disks and their network are only its memory.'),
     h('p', null, 'In a local cluster, the nodes are separate programs that talk over TCP and keep their data on disk. You can add and remove nodes, connect your own programs, take the labs, and have your exercises checked.'),
-    h('p', null, 'To start a local cluster, install Go 1.26, git, make, curl and bash, and run this command in a clone of leasehold:'),
+    h('p', null, 'To start a local cluster, install Go 1.26, git, make, curl and bash, and run this command in a clone of ',
+      repository ? externalLink(repository, repository) : 'leasehold', ':'),
     h('code.command', null, 'make cluster NODES=5'),
   ],
 });
@@ -52,18 +56,21 @@ async function respondsSlowly() {
  * Draws the bar for as long as the page is open.
  * @param {App} app
  * @param {Terminal} terminal
+ * @param {Links} links
  */
-export async function showBar(app, terminal) {
+export async function showBar(app, terminal, links) {
   /** @type {boolean[]} */
   let recent = [];
   const draw = () => render(/** @type {HTMLElement} */ (document.getElementById('bar')), h('section.row', { 'aria-label': 'Playground' },
     h('p', { role: 'status' }, recent.filter(Boolean).length > toleratedSamples
       ? h('b.bad', null, 'This computer is too slow for five nodes at the moment, so they may time out. Close other tabs and programs.')
       : [h('b', null, 'Playground.'), ' Five real nodes run in this tab. A reload starts a new cluster.']),
-    button('Run it on your computer…', explainLocalCluster, { class: 'small push' }),
+    links.repository && h('p.row', null, externalLink(links.repository, 'Source code'), externalLink(links.manual, 'Manual')),
+    button('Run it on your computer…', () => explainLocalCluster(links), { class: 'small push' }),
     button('New cluster…', askForNewCluster, { class: 'small' }),
-    button('Terminal', () => terminal.toggle(), { class: 'small main', 'aria-expanded': terminal.isOpen })));
-  terminal.ontoggle = draw;
+    button('Tour', () => app.tour?.toggle(), { class: 'small main tour', 'aria-expanded': app.tour?.isOpen }),
+    button('Terminal', () => terminal.toggle(), { class: 'small main terminal', 'aria-expanded': terminal.isOpen })));
+  terminal.addEventListener('change', draw);
   // The commands of a puzzle would be lost with the cluster.
   onbeforeunload = (event) => { if (app.transcript.isPlaying) event.preventDefault(); };
   for (; ; await sleep(samplePeriod)) {

@@ -18,7 +18,7 @@ import { clusterUsage, Invocation } from './verbs.mjs';
 /** @import { Command } from './shell.mjs' */
 
 /** @typedef {{pid: number, print: (text: string) => void, printError: (text: string) => void, signal: AbortSignal}} Job */
-/** @typedef {{print: (kind: 'output' | 'bad', text: string) => void, clear: () => void, draw: () => void}} Screen */
+/** @typedef {{print: (kind: 'output' | 'bad', text: string, pid?: number) => void, clear: () => void, draw: () => void}} Screen */
 
 /** The next command waits for this many milliseconds, so that it does not overtake a command in the background. */
 const headStart = 500;
@@ -124,7 +124,7 @@ export class Session {
     let captured = '';
     const print = (/** @type {string} */ text) => {
       if (saves) captured += text;
-      else this.screen.print('output', indents && parseJSON(text) ? `${indent(text)}\n` : text);
+      else this.screen.print('output', indents && parseJSON(text) ? `${indent(text)}\n` : text, pid);
     };
     const code = await this.#dispatch(words, { pid, signal, print, printError: (text) => this.screen.print('bad', text) });
     if (saves) this.#variables.set(saves.name, new RegExp(`^${saves.field} +(\\S+)`, 'm').exec(captured)?.[1] ?? '');

@@ -44,22 +44,22 @@ function cache() {
  * Computes the sizes of the cards. More than five nodes make the view taller than the window.
  * @param {App['layout']} layout
  * @param {number} nodes
- * @param {boolean} first
- * @param {boolean} scripted Whether the guide needs room for a question.
+ * @param {{first: boolean, scripted: boolean, touring: boolean}} state A scripted guide needs room for a question.
+ * The playground's tour replaces the guide, and its terminal takes the spare height.
  */
-function sizesOf({ narrow, width, height }, nodes, first, scripted) {
+function sizesOf({ narrow, width, height }, nodes, { first, scripted, touring }) {
   const rows = Math.max(nodes, 3);
   if (narrow) return { map: [Math.min(width, 440), nodes > 3 ? 376 : 350], logs: [width - 24, rows * 42], time: [width - 24, 61 + rows * 27], rows: '' };
   const more = Math.max(0, nodes - 5);
-  const spare = Math.min(160, height - 820) / 2;
+  const spare = touring ? 0 : Math.min(160, height - 820) / 2;
   const welcoming = nodes <= 3 ? [164, 262, 156, 202] : [138, 288, 156, 202];
-  const [guide, logs, list, time] = first ? welcoming : scripted ? [142, 298, 146, 198] : [68, 318, 146, 252];
+  const [guide, logs, list, time] = first ? welcoming : scripted || touring ? [142, 298, 146, 198] : [68, 318, 146, 252];
   const [logsHeight, timeHeight] = [logs + spare + more * 34, time + spare + more * 22];
   return {
     map: [520, logsHeight + 12 + list - 36],
     logs: [width - 564, logsHeight - 108],
     time: [width - 32, timeHeight - 56],
-    rows: `minmax(${guide}px, auto) ${logsHeight}px ${list}px ${timeHeight}px`,
+    rows: `${touring ? '' : `minmax(${guide}px, auto)`} ${logsHeight}px ${list}px ${timeHeight}px`,
   };
 }
 
@@ -129,18 +129,19 @@ export class ClusterView {
     // Without a trace there is nothing to wait for, so the view shows the latest status.
     const cluster = player.live && !app.cluster.lab ? app.cluster : clusterAt(player.shown, player.t);
     this.cluster = cluster;
-    const first = this.#isFirstVisit();
-    const sizes = sizesOf(layout, cluster.nodes.length, first, Boolean(app.run?.scenario.manual));
+    const touring = Boolean(app.tour?.isOpen) && !app.run && !app.cluster.manual;
+    const first = this.#isFirstVisit() && !touring;
+    const sizes = sizesOf(layout, cluster.nodes.length, { first, scripted: Boolean(app.run?.scenario.manual), touring });
     // While messages move, the other cards are drawn less often.
     const moment = [app.revision, player.recording ? player.t : Math.floor(app.now / 150)];
     const map = this.#nodes(cluster, sizes.map, first);
-    const guide = first ? welcome(app) : guideBar(app);
+    const guide = first ? welcome(app) : !touring && guideBar(app);
     const free = app.cluster.manual && !app.run;
     const timeWidth = sizes.time[0] - (free && !layout.narrow ? 532 : 0);
     // Building all cards in one frame would block the page for too long, so they appear one by one.
     if (frame < 2) app.redraw();
     this.#revealReplay();
-    return h('div.cluster-grid', { class: `${free ? 'free' : ''} ${player.recording ? 'replay' : ''}`, style: { 'grid-template-rows': sizes.rows || undefined } },
+    return h('div.cluster-grid', { class: `${free ? 'free' : ''} ${touring ? 'touring' : ''} ${player.recording ? 'replay' : ''}`, style: { 'grid-template-rows': sizes.rows || undefined } },
       layout.narrow && !first && !app.run ? [map, guide] : [guide, map],
       frame > 0 && this.#cache.logs(moment, () => this.#logs(cluster, sizes.logs, first)),
       frame > 1 && this.#cache.leases(moment, () => leaseCard(app, {
