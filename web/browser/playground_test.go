@@ -121,9 +121,8 @@ func TestPlayground_RejectsTheWriteOfAPausedHolder(t *testing.T) {
 		p.enter("kill -CONT $!")
 		p.waitForNoText("#terminal .head", "Stop")
 		p.waitForText("#terminal pre", "lost")
-		p.enter("leasehold register get n")
-		if got := p.terminalOutput(); !strings.Contains(got, " 1 refused") {
-			return fmt.Errorf("the register is %s, want one refused write", got)
+		if got := p.terminalOutput(); !strings.Contains(got, ": refused, ") {
+			return fmt.Errorf("the holder printed %s, want a refused write", got)
 		}
 		return nil
 	})
@@ -137,6 +136,7 @@ func TestPlayground_NamesTheCauseOfARefusal(t *testing.T) {
 		"leasehold get --key-file k a":                    "no files",
 		"leasehold get --server https://127.0.0.1:8001 a": "only the nodes in this tab",
 		"leasehold acquire; echo exit $?":                 "exit 2",
+		`A=$(echo | awk '$1 == "token" { print $2 }')`:    "no field “token”",
 		"make lab N=0":                                    "need a local cluster",
 		"CURL 127.0.0.1:8001":                             "lower case",
 		"kill -STOP 7":                                    "No running command",

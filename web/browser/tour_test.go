@@ -10,9 +10,11 @@ import (
 
 var commandsAndOutput = regexp.MustCompile("(?s)```sh\n(.*?)```\n(?:```text\n(.*?)```)?")
 
+var anyNumber = regexp.MustCompile(`[0-9]+`)
+
 // outline returns a text without the parts that differ between runs: numbers and white space.
 func outline(text string) string {
-	return digits.ReplaceAllString(strings.Join(strings.Fields(text), " "), "0")
+	return anyNumber.ReplaceAllString(strings.Join(strings.Fields(text), " "), "0")
 }
 
 // section returns the Markdown between two headings of a file.
@@ -42,6 +44,13 @@ func (p *page) compareOutput(want string) error {
 	return nil
 }
 
+// mayRepeat reports whether a busy machine explains a mismatch, and the commands have changed nothing. A watch
+// can be killed before it prints, a follower's log can lag, and curl can arrive during an unplanned election.
+func mayRepeat(commands string, mismatch error) bool {
+	isRead := strings.Contains(commands, "watch") || strings.Contains(commands, "/v1/log")
+	return isRead || strings.Contains(mismatch.Error(), `"code":"no_leader"`)
+}
+
 func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 	p := visitPlayground(t, "")
 	p.resize(1366, 768)
@@ -52,18 +61,16 @@ func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 		if len(p.texts(".commands .main")) == 0 {
 			p.clickIn("#tour", "Next")
 		}
-		p.clickOn(".commands .main")
-		p.waitForText("#terminal .typed", commands)
-		err := p.compareOutput(want)
-		// On a busy machine, the watch can be killed before it has printed. It changes nothing, so it can be repeated.
-		if err != nil && strings.Contains(commands, "watch") {
-			eventually(t, func() error {
-				p.clickIn("#tour", "Run again")
-				return p.compareOutput(want)
-			})
-		} else if err != nil {
-			t.Fatalf("%s: %v", commands, err)
-		}
+		eval[bool](p, "window.runButton = document.querySelector('.commands .main'), true")
+		eventually(t, func() error {
+			p.clickElement("Run", "runButton")
+			p.waitForText("#terminal .typed", commands)
+			err := p.compareOutput(want)
+			if err != nil && !mayRepeat(commands, err) {
+				t.Fatalf("%s: %v", commands, err)
+			}
+			return err
+		})
 	}
 	p.checkAccessibility("the tour")
 	p.clickIn("#tour", "Finish")

@@ -127,7 +127,11 @@ export class Session {
       else this.screen.print('output', indents && parseJSON(text) ? `${indent(text)}\n` : text, pid);
     };
     const code = await this.#dispatch(words, { pid, signal, print, printError: (text) => this.screen.print('bad', text) });
-    if (saves) this.#variables.set(saves.name, new RegExp(`^${saves.field} +(\\S+)`, 'm').exec(captured)?.[1] ?? '');
+    if (saves) {
+      const value = new RegExp(`^${saves.field} +(\\S+)`, 'm').exec(captured)?.[1];
+      if (!value) throw new Error(`${captured}${saves.name} was not set, because the output has no field “${saves.field}”. Check whether the earlier commands have succeeded.`);
+      this.#variables.set(saves.name, value);
+    }
     return code;
   }
 
