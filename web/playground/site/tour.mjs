@@ -66,6 +66,7 @@ export class Tour {
     if (this.isOpen) this.app.navigate('cluster');
     this.terminal.show(this.isOpen);
     this.#go(this.#position);
+    if (this.isOpen && this.app.layout.narrow) scrollTo(0, document.querySelector('main')?.offsetTop ?? 0);
   }
 
   /** @param {number} position */
@@ -114,6 +115,8 @@ export class Tour {
       this.#remaining.delete(block);
       this.app.player.goLive(); // A replay would hide the effects.
       terminal[action](text);
+      // In a low pane, the step's next commands would stay out of sight.
+      this.#root.querySelector('.commands .main')?.scrollIntoView({ block: 'nearest' });
     };
     return h('div.commands', null, text.split('\n').map((line) => h('code', null, line)), h('div.row', null,
       button(isDone ? 'Run again' : 'Run', use('submit'), { icon: isDone ? 'ok' : 'play', class: block === next && 'main', 'aria-disabled': mustWait }),
