@@ -84,7 +84,10 @@ export class Session {
     for (const job of [this.#foreground, ...this.#background.values()]) job?.abort(stopped);
   }
 
-  /** @param {string} text */
+  /**
+   * Runs an input, and reports whether it has reached its end.
+   * @param {string} text
+   */
   async run(text) {
     this.#foreground = new AbortController();
     const { signal } = this.#foreground;
@@ -96,13 +99,16 @@ export class Session {
         const code = await (command.background ? this.#detach(command, pid) : this.#execute(command, pid, signal));
         this.#variables.set('?', String(code ?? 0));
       }
+      return true;
     } catch (error) {
       this.#variables.set('?', '1');
       this.#report(/** @type {Error} */ (error));
       if (/[^\\][\n;]/.test(text)) this.screen.print('bad', 'Any later commands were not run.\n');
+      return false;
+    } finally {
+      this.#foreground = null;
+      this.screen.draw();
     }
-    this.#foreground = null;
-    this.screen.draw();
   }
 
   #report = (/** @type {Error} */ error) => this.screen.print('bad', `${error.message}\n`);

@@ -46,7 +46,7 @@ export class Tour {
   #steps = readSteps();
   #position = 0;
 
-  /** The blocks of commands that the user has neither run nor edited, in their order. */
+  /** The blocks of commands that the user has not run yet. */
   #remaining = new Set(this.#steps.flat().filter(isCommand));
 
   /**
@@ -103,23 +103,36 @@ export class Tour {
     return skipped >= 0 && `You have skipped a command in step ${skipped + 1}, so your results may differ from the text.`;
   }
 
+  /**
+   * Marks a block as done, unless the terminal refuses its first run.
+   * @param {Element} block
+   * @param {Promise<boolean>} reachesEnd
+   */
+  async #record(block, reachesEnd) {
+    const isFirstRun = this.#remaining.delete(block);
+    this.#draw();
+    // In a low pane, the step's next commands would stay out of sight.
+    this.#root.querySelector('.commands .main')?.scrollIntoView({ block: 'nearest' });
+    if (await reachesEnd || !isFirstRun) return;
+    this.#remaining.add(block);
+    this.#draw();
+  }
+
   /** @param {Element} block */
   #commands(block) {
     const { terminal } = this;
     const text = block.textContent?.trim() ?? '';
     const next = this.#steps[this.#position].find((element) => this.#remaining.has(element));
     const isDone = !this.#remaining.has(block);
-    const mustWait = terminal.session.isBusy || (!isDone && block !== next);
+    const isTooEarly = !isDone && block !== next;
+    const mustWait = terminal.session.isBusy || isTooEarly;
     const use = (/** @type {'submit' | 'propose'} */ action) => () => {
-      if (mustWait) return;
-      this.#remaining.delete(block);
+      if (isTooEarly) return terminal.print('bad', 'Run the earlier commands of this step first.\n');
       this.app.player.goLive(); // A replay would hide the effects.
-      terminal[action](text);
-      // In a low pane, the step's next commands would stay out of sight.
-      this.#root.querySelector('.commands .main')?.scrollIntoView({ block: 'nearest' });
+      terminal[action](text, (reachesEnd) => this.#record(block, reachesEnd));
     };
     return h('div.commands', null, text.split('\n').map((line) => h('code', null, line)), h('div.row', null,
       button(isDone ? 'Run again' : 'Run', use('submit'), { icon: isDone ? 'ok' : 'play', class: block === next && 'main', 'aria-disabled': mustWait }),
-      button('Edit', use('propose'), { title: 'Copy the commands to the terminal, where Enter runs them', 'aria-disabled': mustWait })));
+      button('Edit', use('propose'), { title: 'Copy the commands to the terminal, where Enter runs them', 'aria-disabled': isTooEarly })));
   }
 }
