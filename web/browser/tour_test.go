@@ -96,3 +96,17 @@ func TestPlayground_LetsAStudentEditAndSkipSteps(t *testing.T) {
 		p.checkWidth(fmt.Sprint("the tour at ", size))
 	}
 }
+
+func TestPlayground_TourRemembersStepsOutOfOrder(t *testing.T) {
+	p := visitPlayground(t, "?tour")
+	for _, turn := range []string{"Next", "Back"} {
+		p.clickIn("#tour", turn)
+		p.clickOn(".commands button:last-child")
+		p.waitFor("document.activeElement.matches('textarea')")
+		eval[bool](p, "document.activeElement.select(), true")
+		p.press("echo\r")
+		p.waitForText("#tour", "Run again")
+	}
+	p.clickIn("#tour", "Next")
+	p.waitForText("#tour", "out of order")
+}

@@ -49,6 +49,9 @@ export class Tour {
   /** The blocks of commands that the user has not run yet. */
   #remaining = new Set(this.#steps.flat().filter(isCommand));
 
+  /** Whether a step has run after a later step. That can save bob's token as alice's, for example. */
+  #isOutOfOrder = false;
+
   /**
    * @param {App} app
    * @param {Terminal} terminal
@@ -94,11 +97,16 @@ export class Tour {
         position < this.#steps.length - 1 ? button('Next', () => this.#go(position + 1), onward) : button('Finish', () => this.toggle(), onward))));
   }
 
+  /** @param {number} position */
+  #hasRunAfter(position) {
+    return this.#steps.slice(position + 1).flat().some((element) => isCommand(element) && !this.#remaining.has(element));
+  }
+
   /** Says why the outputs may differ from the text. Without bob's write, for example, alice's late write succeeds. */
   #warning() {
     if (this.terminal.script.manual) return 'The tour needs a cluster in automatic mode. Click “Start over”.';
-    const isBehind = this.#steps.slice(this.#position + 1).flat().some((element) => isCommand(element) && !this.#remaining.has(element));
-    if (isBehind) return 'You have run a later step, so these commands may now give other results.';
+    if (this.#isOutOfOrder) return 'You have run the steps out of order. If your results differ from the text, click “Start over”.';
+    if (this.#hasRunAfter(this.#position)) return 'You have run a later step, so these commands may now give other results.';
     const skipped = this.#steps.slice(0, this.#position).findIndex((step) => step.some((element) => this.#remaining.has(element)));
     return skipped >= 0 && `You have skipped a command in step ${skipped + 1}, so your results may differ from the text.`;
   }
@@ -109,6 +117,7 @@ export class Tour {
    * @param {Promise<boolean>} reachesEnd
    */
   async #record(block, reachesEnd) {
+    this.#isOutOfOrder ||= this.#hasRunAfter(this.#steps.findIndex((step) => step.includes(block)));
     const isFirstRun = this.#remaining.delete(block);
     this.#draw();
     // In a low pane, the step's next commands would stay out of sight.
