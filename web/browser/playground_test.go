@@ -137,6 +137,7 @@ func TestPlayground_NamesTheCauseOfARefusal(t *testing.T) {
 		"leasehold get --server https://127.0.0.1:8001 a": "only the nodes in this tab",
 		"leasehold acquire; echo exit $?":                 "exit 2",
 		`A=$(echo | awk '$1 == "token" { print $2 }')`:    "no field “token”",
+		`.\bin\leasehold.exe list`:                        "in the path with /",
 		"make lab N=0":                                    "need a local cluster",
 		"CURL 127.0.0.1:8001":                             "lower case",
 		"kill -STOP 7":                                    "No running command",

@@ -21,7 +21,7 @@ test('the value of a variable stays text', () => {
 test('other syntax of a shell is refused with its reason', () => {
   for (const [text, reason] of [
     ['a | jq .token', /no pipes/], ['a > b', /no files/], ['a && b', /line of its own/], ['A=$(a)', /Type the value/], ['a "$(b)"', /Type the value/],
-    ['a `b`', /Type the value/], ['a \'b', /not closed/], ['a “b”', /typographic/], ['a $A', /A is not set/],
+    ['a `b`', /Type the value/], ['a \'b', /not closed/], ['a “b”', /typographic/], ['a $A', /A is not set/], ['\u200ba', /invisible/],
     ['a'.repeat(maxLength + 1), /longer than/], ['a "$L$L"', /longer than/], ['a $L $L', /longer than/],
   ]) assert.throws(() => wordsOf(text, { L: 'x'.repeat(maxLength * 0.6) }), reason, text.slice(0, 20));
 });

@@ -46,6 +46,7 @@ const refusals = [
   [/^make (exercise|submission)( |$)/, 'The check needs a clone of leasehold. Click “Save” in “Your commands”, and check the file there or hand it in.'],
   [/^(make (labs?|demo)|(lab|demo)\.sh)( |$)/, 'The labs and the demo need a local cluster. Click “Run it on your computer”, or take the tour here.'],
   [/^(export |\w+=)/, 'This terminal has no environment variables. Use a flag, or put NAME=VALUE on a line of its own.'],
+  [/^\.?(binleasehold|scriptscluster\.sh)( |$)/, 'Replace each \\ in the path with /, as in “bin/leasehold”.'],
   [/^(curl|leasehold)( |$)/i, 'Write the name of the program in lower case, as “curl” or “bin/leasehold”.'],
 ];
 
