@@ -12,9 +12,6 @@ var commandsAndOutput = regexp.MustCompile("(?s)```sh\n(.*?)```\n(?:```text\n(.*
 
 var anyNumber = regexp.MustCompile(`[0-9]+`)
 
-// lostLeader matches the errors of a request that arrives during a change of leader.
-var lostLeader = regexp.MustCompile(`not?_leader|no_quorum|outcome_unknown|outcome is unknown|no server can serve|unreachable:`)
-
 // outline returns a text without the parts that differ between runs: numbers and white space.
 func outline(text string) string {
 	return anyNumber.ReplaceAllString(strings.Join(strings.Fields(text), " "), "0")
@@ -32,15 +29,12 @@ func section(t *testing.T, file, from, before string) string {
 	return text
 }
 
-// latestOutput waits until the terminal is idle, and returns the output of its latest input.
-func (p *page) latestOutput() string {
+// compareOutput waits until the terminal is idle, and compares its latest output with a text in which "…"
+// matches anything.
+func (p *page) compareOutput(want string) error {
 	p.t.Helper()
 	p.waitForNoText("#terminal .head", "Stop")
-	return strings.Join(p.texts("#terminal pre:not(.typed, :has(~ .typed))"), " ")
-}
-
-// compareOutput compares an output with a text in which "…" matches anything.
-func compareOutput(got, want string) error {
+	got := strings.Join(p.texts("#terminal pre:not(.typed, :has(~ .typed))"), " ")
 	rest, found := outline(got), false
 	for part := range strings.SplitSeq(want, "…") {
 		if _, rest, found = strings.Cut(rest, outline(part)); !found {
@@ -51,32 +45,15 @@ func compareOutput(got, want string) error {
 }
 
 // mayRepeat reports whether a busy machine explains a mismatch, and the commands have changed nothing. A watch
-// can be killed before it prints, and a follower's log can lag.
-func mayRepeat(commands string) bool {
-	return strings.Contains(commands, "watch") || strings.Contains(commands, "/v1/log")
+// can be killed before it prints, a follower's log can lag, and curl can arrive during an unplanned election.
+func mayRepeat(commands string, mismatch error) bool {
+	isRead := strings.Contains(commands, "watch") || strings.Contains(commands, "/v1/log")
+	return isRead || strings.Contains(mismatch.Error(), `"code":"no_leader"`)
 }
 
 func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
-	const attempts = 4
 	p := visitPlayground(t, "")
 	p.resize(1366, 768)
-	// A request that an election has interrupted may have taken effect, so each attempt needs a new cluster.
-	for attempt := 1; !p.takeTour(t); attempt++ {
-		if attempt == attempts {
-			t.Fatalf("the leader was lost in all %d attempts", attempts)
-		}
-		p.clickIn("#tour", "Close the tour")
-		p.navigate(eval[string](p, "location.origin + location.pathname"))
-		p.waitForText("#bar", "Playground")
-	}
-	p.checkAccessibility("the tour")
-	p.clickIn("#tour", "Finish")
-	p.waitForText(".picks", "The paper’s cases")
-}
-
-// takeTour runs all steps and checks their outputs. It returns false if an unplanned election interrupts a step.
-func (p *page) takeTour(t *testing.T) bool {
-	t.Helper()
 	// The welcome disappears permanently if a node is slow to respond.
 	p.clickElement("Take the tour", "document.querySelector('.welcome button') ?? document.querySelector('#bar .tour')")
 	text := section(t, "../../docs/tour.md", "## Acquire a lease", "## Clean up") + section(t, "../../README.md", "## Break it", "## Where to go")
@@ -86,26 +63,19 @@ func (p *page) takeTour(t *testing.T) bool {
 			p.clickIn("#tour", "Next")
 		}
 		eval[bool](p, "window.runButton = document.querySelector('.commands .main'), true")
-		var got string
 		eventually(t, func() error {
 			p.clickElement("Run", "runButton")
 			p.waitForText("#terminal .typed", commands)
-			got = p.latestOutput()
-			if lostLeader.MatchString(got) {
-				return nil
-			}
-			err := compareOutput(got, want)
-			if err != nil && !mayRepeat(commands) {
+			err := p.compareOutput(want)
+			if err != nil && !mayRepeat(commands, err) {
 				t.Fatalf("%s: %v", commands, err)
 			}
 			return err
 		})
-		if lostLeader.MatchString(got) {
-			t.Logf("%s: %s", commands, got)
-			return false
-		}
 	}
-	return true
+	p.checkAccessibility("the tour")
+	p.clickIn("#tour", "Finish")
+	p.waitForText(".picks", "The paper’s cases")
 }
 
 func TestPlayground_LetsAStudentEditAndSkipSteps(t *testing.T) {
