@@ -27,7 +27,7 @@ test('other syntax of a shell is refused with its reason', () => {
 });
 
 test('the output of a command can go to a variable or to jq', () => {
-  const [saving, piped, plain] = commandsOf(`A=$(get $B | awk '$1 == "token" { print $2 }')\nb | jq '.'; c`, new Map([['B', 'x']]));
+  const [saving, piped, plain] = commandsOf(`A=$(get $B | awk '$1 == "token" { print $2 }') # note\nb | jq '.' # note\nc`, new Map([['B', 'x']]));
   assert.deepEqual([saving.words, saving.saves], [['get', 'x'], { name: 'A', field: 'token' }]);
   assert.deepEqual([piped.words, piped.indents, plain.indents], [['b'], true, false]);
 });
