@@ -42,7 +42,11 @@ func TestMain(m *testing.M) {
 func build(name, pkg string, flags ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
-	path := filepath.Join(buildDir, name)
+	dir, err := os.MkdirTemp(buildDir, "") // parallel tests may use the same name
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, name)
 	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"build", "-buildvcs=false", "-o", path}, flags, []string{pkg})...)
 	cmd.Dir = moduleRoot
 	if out, err := cmd.CombinedOutput(); err != nil {
