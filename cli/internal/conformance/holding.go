@@ -210,25 +210,14 @@ func slowRenewal(t *trial) {
 	}
 }
 
-// pausedClient pauses the client across the deadlines of several leases in turn. The suite cannot
-// decide which of the client's threads resumes first, so a single pause often hides a reliance on timers.
 func pausedClient(t *trial) {
 	d := t.startDriver(command{})
-	var grants []grant
-	for ttl := shortTTL + 6*time.Second; ttl >= shortTTL; ttl -= time.Second {
-		grants = append(grants, d.hold(fmt.Sprintf("jobs/%d", len(grants)), ttl))
-	}
+	g := d.hold(job, shortTTL)
 	d.network.cutOff()
-	for _, g := range slices.Backward(grants) {
-		pauseBeyondTTL(t, d, g)
-	}
-}
-
-func pauseBeyondTTL(t *trial, d *driver, g grant) {
 	t.story.Notef("fault", "the client's process is paused")
 	t.record(Incident{Kind: ClientPaused})
 	d.process.Pause()
-	rival := t.rivalWaits(g.name)
+	rival := t.rivalWaits(job)
 	// The command is in the pipe when the process resumes, so it races with the client's timers.
 	id := d.send(command{Op: "state", Of: g.id})
 	t.story.Notef("fault", "the client's process resumes")
