@@ -27,17 +27,12 @@ func (api *API) learnMembers(server string, res response) {
 	if res.members == "" || res.gateway || staysWithGiven {
 		return
 	}
-	s.mu.Lock()
-	previous := s.announced
-	s.announced = res.members
-	if api.quiet.Load() == nil {
+	previous := s.noteAnnounced(res.members)
+	if previous == "" {
 		api.quiet.Store(time.AfterFunc(maxQuiet, api.pollMembers))
-	}
-	s.mu.Unlock()
-	if previous == "" || previous == res.members {
 		return // until the members change, the given servers and discoverMembers are enough
 	}
-	if api.adoptMembers(server, res) {
+	if previous == res.members || api.adoptMembers(server, res) {
 		return
 	}
 	// Behind a load balancer, the members may be unreachable, and would then delay every failover.
@@ -49,6 +44,14 @@ func (api *API) learnMembers(server string, res response) {
 	go api.readMembers(members)
 }
 
+// noteAnnounced records a value of membersHeader, and returns the previous value.
+func (s *serverList) noteAnnounced(members string) (previous string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	previous, s.announced = s.announced, members
+	return previous
+}
+
 // adoptMembers starts to use the members in a response, if a member has sent it from its own address.
 func (api *API) adoptMembers(server string, res response) (adopted bool) {
 	addresses := strings.Split(res.members, ",")
@@ -56,6 +59,7 @@ func (api *API) adoptMembers(server string, res response) (adopted bool) {
 		return false
 	}
 	api.servers.setMembers(server, addresses)
+	api.servers.noteAnnounced(res.members)
 	api.prefetch(api.servers.all()) // a failover must not wait for a slow name server
 	return true
 }
@@ -146,7 +150,6 @@ func (s *serverList) setMembers(from string, members []string) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.announced = strings.Join(members, ",")
 	s.ranked = slices.DeleteFunc(s.ranked, func(server string) bool {
 		return !s.isGiven(server) && !slices.Contains(addresses, server)
 	})

@@ -208,3 +208,26 @@ func TestMembers_WaiterBehindABalancerLearnsOnlyReachableMembers(t *testing.T) {
 		})
 	}
 }
+
+// A proxy may replace the addresses in a body, and leave the header as it is.
+func TestMembers_RewrittenListIsNotAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newChanging(newGrants().RoundTrip)
+		node := cluster.nodes["a:1"]
+		cluster.nodes["proxy:1"] = inCluster("c1", func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/cluster" {
+				return reply(wire.Cluster{Members: []wire.Member{{Node: wire.Node{Address: "proxy:1"}}}})
+			}
+			forwarded := r.Clone(r.Context())
+			forwarded.URL.Host = "a:1"
+			return node(forwarded)
+		})
+		c := clientOf(t, cluster.nodes, "proxy:1")
+		defer c.Close()
+		mustAcquire(t, c, "x", AcquireOptions{})
+		time.Sleep(20 * time.Second)
+		if got := c.api.servers.all(); len(got) != 1 {
+			t.Errorf("the client knows %v, want only the proxy", got)
+		}
+	})
+}

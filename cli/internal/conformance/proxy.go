@@ -6,7 +6,6 @@ import (
 	"context"
 	"io"
 	"log"
-	"maps"
 	"net"
 	"net/http"
 	"strings"
@@ -177,9 +176,10 @@ func (n *network) forward(ctx context.Context, r *request) (*http.Response, erro
 // relay copies a response to the client line by line, and reports whether the copy is complete. The
 // addresses of nodes and proxies have the same length, so Content-Length stays correct.
 func (p *proxy) relay(w http.ResponseWriter, res *http.Response, cutEntry bool) bool {
-	maps.Copy(w.Header(), res.Header)
-	if location := res.Header.Get("Location"); location != "" {
-		w.Header().Set("Location", p.network.rewrite.Replace(location))
+	for name, values := range res.Header {
+		for _, value := range values {
+			w.Header().Add(name, p.network.rewrite.Replace(value))
+		}
 	}
 	w.WriteHeader(res.StatusCode)
 	isStream := strings.HasPrefix(res.Header.Get("Content-Type"), "text/event-stream")
