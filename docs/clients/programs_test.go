@@ -15,7 +15,7 @@ import (
 	"leasehold/supervise"
 )
 
-// The exit codes of lease.sh, which are those of "leasehold exec".
+// lease.sh has the same exit codes as "leasehold exec".
 const (
 	exitDone        = 0
 	exitUsage       = 2

@@ -77,7 +77,7 @@ class Cluster:
         self.holdings = holdings
         self.link = Link(config, transport, tasks, holdings.saw_restore)
         self.link.on_members = self._learn_members
-        self.searches = 0  # that are running, including those of watches
+        self.searches = 0  # number of running searches; a watch counts as a search
         self.named_leader = ""  # by the latest probe
         self.probe_answered = asyncio.Event()  # is set for an instant, which wakes all late calls
         self._probing: set[str] = set()
@@ -89,7 +89,7 @@ class Cluster:
         self._next_probe_at = 0.0
         self._waiters: dict[str, list[Waiter]] = {}  # by server, in the order of their next lookups
         self._announced = ""  # the latest list of members
-        self._members: dict[str, asyncio.Task[None]] = {}  # those that are not configured, and their probes
+        self._members: dict[str, asyncio.Task[None]] = {}  # the probe of each member that is not configured
         self._polling: asyncio.Task[None] | None = None
 
     def servers(self) -> list[str]:
