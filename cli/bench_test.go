@@ -16,10 +16,16 @@ import (
 
 // runBench runs "leasehold bench". If the benchmark measured too few operations, which happens on a
 // busy machine, runBench repeats it with a longer duration.
-func runBench(t *testing.T, server string, args ...string) (r result, b bench.Result) {
+func runBench(t *testing.T, server string, args ...string) (result, bench.Result) {
+	t.Helper()
+	return runBenchAt(t, func() string { return server }, args...)
+}
+
+// runBenchAt is like runBench, but gets a new server for each repetition.
+func runBenchAt(t *testing.T, newServer func() string, args ...string) (r result, b bench.Result) {
 	t.Helper()
 	for duration := 600 * time.Millisecond; duration < 10*time.Second && b.Operations < 30; duration *= 3 {
-		r = run(t, server, append([]string{"bench", "--duration", duration.String(), "--warmup", "20ms", "--clients", "4", "--json"}, args...)...)
+		r = run(t, newServer(), append([]string{"bench", "--duration", duration.String(), "--warmup", "20ms", "--clients", "4", "--json"}, args...)...)
 		if r.stdout == "" {
 			break
 		}
@@ -73,18 +79,19 @@ func TestBench_LeaderMoves_FollowsIt(t *testing.T) {
 	}
 	node := newFakeNode()
 	next := fakeServer(t, node.ServeHTTP)
-	var calls atomic.Int64
-	old := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
-		if calls.Add(1) > 8 {
-			w.Header().Set("Location", next+r.RequestURI)
-			respond(w, 307, wire.Problem{Code: "not_leader", Detail: "n2 leads"})
-			return
-		}
-		node.ServeHTTP(w, r)
-	})
+	startOldLeader := func() string {
+		var calls atomic.Int64
+		return fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
+			if calls.Add(1) > 8 {
+				w.Header().Set("Location", next+r.RequestURI)
+				respond(w, 307, wire.Problem{Code: "not_leader", Detail: "n2 leads"})
+				return
+			}
+			node.ServeHTTP(w, r)
+		})
+	}
 	for _, work := range []string{"cycle", "renew", "poll"} {
-		calls.Store(0)
-		r, b := runBench(t, old, "--work", work, "--warmup", "0s", "--duration", "1500ms")
+		r, b := runBenchAt(t, startOldLeader, "--work", work, "--warmup", "0s")
 		r.expect(t, exitDone, "", "")
 		if b.Leader != strings.TrimPrefix(next, "http://") || b.Operations <= 8 || b.Errors["not_leader"] == 0 {
 			t.Errorf("%s: %+v; want operations at %s after failures", work, b, next)
