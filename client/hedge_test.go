@@ -233,7 +233,7 @@ func TestAPI_Acquire_HedgedAndUnknown_NamesItsRequest(t *testing.T) {
 func TestAPI_OnlyGivenServerPaused_UsesDiscoveredMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := network{"a:1": hang, "b:2": newGrants().RoundTrip}.client(t, Config{Servers: []string{"a:1"}})
-		api.servers.setMembers("http://a:1", []string{"a:1", "b:2"})
+		api.servers.setMembers("http://a:1", []wire.Member{{Node: wire.Node{Address: "a:1"}}, {Node: wire.Node{Address: "b:2"}}})
 		begun := time.Now()
 		if _, err := api.Acquire(t.Context(), acquireA); err != nil || time.Since(begun) > 400*time.Millisecond {
 			t.Errorf("Acquire returned %v after %v, want a grant within 400ms", err, time.Since(begun))

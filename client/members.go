@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -11,14 +12,31 @@ import (
 )
 
 // All members may be replaced while a client runs, so it learns them from the header of each
-// response; docs/use/write-a-client.md has the rules. Responses may arrive out of order, or from a
-// node that lags. The latest to arrive counts, and the next response corrects it.
+// response; docs/use/write-a-client.md has the rules. Behind a load balancer, an announced address
+// may be unreachable or belong to a stranger. It therefore gets only probes, without the API key,
+// until it has responded as a node of the pinned cluster.
+//
+//	announced ── a probe succeeds ──▶ in serverList.ranked ── no longer announced ──▶ forgotten
+//
+// Only a response starts probes, so an idle client sends none. These races are possible:
+//
+//   - A response is late, or comes from a node that lags. The next response corrects the list.
+//   - A member leaves during its probe, or two probes of a member overlap. addMember checks both.
 const (
 	membersHeader = "X-Leasehold-Members"
 	// maxQuiet is the longest time without a request while the client holds a lease or watches.
 	// It exceeds the time between two renewals of the default TTL.
 	maxQuiet = 5 * time.Second
 )
+
+// announcement is what the client knows from membersHeader.
+type announcement struct {
+	header     string // the latest value
+	addresses  []string
+	hasChanged bool          // an earlier response had a different value
+	checkedAt  time.Time     // when the client last looked for members to probe
+	pause      time.Duration // until the next check; it doubles while a member is unknown
+}
 
 // learnMembers takes the members from a response of the pinned cluster.
 func (api *API) learnMembers(server string, res response) {
@@ -27,70 +45,111 @@ func (api *API) learnMembers(server string, res response) {
 	if res.members == "" || res.gateway || staysWithGiven {
 		return
 	}
-	previous := s.noteAnnounced(res.members)
-	if previous == "" {
+	if isFirst := s.noteAnnounced(res.members); isFirst {
 		api.quiet.Store(time.AfterFunc(maxQuiet, api.pollMembers))
-		return // until the members change, the given servers and discoverMembers are enough
 	}
-	if previous == res.members || api.adoptMembers(server, res) {
-		return
+	for _, member := range s.membersToProbe(server) {
+		go api.probeMember(api.sharedContext(), member)
 	}
-	// Behind a load balancer, the members may be unreachable, and would then delay every failover.
-	scheme, _, _ := strings.Cut(server, ":")
-	var members []string
-	for address := range strings.SplitSeq(res.members, ",") {
-		members = append(members, baseURL(scheme, address))
-	}
-	go api.readMembers(members)
 }
 
-// noteAnnounced records a value of membersHeader, and returns the previous value.
-func (s *serverList) noteAnnounced(members string) (previous string) {
+// noteAnnounced records a value of membersHeader, and forgets the members that have left.
+func (s *serverList) noteAnnounced(header string) (isFirst bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	previous, s.announced = s.announced, members
-	return previous
-}
-
-// adoptMembers starts to use the members in a response, if a member has sent it from its own address.
-func (api *API) adoptMembers(server string, res response) (adopted bool) {
-	addresses := strings.Split(res.members, ",")
-	if res.gateway || !slices.Contains(addresses, host(server)) {
+	a := &s.announced
+	if header == a.header {
 		return false
 	}
-	api.servers.setMembers(server, addresses)
-	api.servers.noteAnnounced(res.members)
-	api.prefetch(api.servers.all()) // a failover must not wait for a slow name server
-	return true
+	addresses := strings.Split(header, ",")
+	s.ranked = slices.DeleteFunc(s.ranked, func(server string) bool {
+		hasLeft := slices.Contains(a.addresses, host(server)) && !slices.Contains(addresses, host(server))
+		return hasLeft && !s.isGiven(server)
+	})
+	if isFirst = a.header == ""; isFirst {
+		a.checkedAt = time.Now() // short-lived clients rarely need the members
+	}
+	a.header, a.addresses, a.hasChanged, a.pause = header, addresses, !isFirst, discoveryDelay
+	return isFirst
 }
 
-// pollMembers runs when the client has sent no request for maxQuiet. Its own requests restart that timer.
+// membersToProbe returns the announced members that are still unknown, if a check is due.
+func (s *serverList) membersToProbe(source string) (members []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := &s.announced
+	if time.Since(a.checkedAt) < a.pause {
+		return nil
+	}
+	if !a.hasChanged && !slices.Contains(a.addresses, host(source)) {
+		return nil // a load balancer is enough until the members change
+	}
+	scheme, _, _ := strings.Cut(source, ":")
+	for _, address := range a.addresses {
+		member := baseURL(scheme, address)
+		if _, routed := s.routeTo(address); !routed && !s.isGiven(member) && !slices.Contains(s.ranked, member) {
+			members = append(members, member)
+		}
+	}
+	a.checkedAt = time.Now()
+	if len(members) > 0 {
+		a.pause *= 2
+	}
+	return members
+}
+
+// probeMember starts to use a member if it serves the pinned cluster. A refusal, such as tls_required,
+// also names the cluster, and does not count.
+func (api *API) probeMember(ctx context.Context, member string) {
+	r := get("/livez", nil)
+	r.withoutKey = true
+	if res := api.ask(ctx, member, r, probeTimeout); res.status == http.StatusOK && res.origin.cluster != "" {
+		api.servers.addMember(member)
+	}
+}
+
+func (s *serverList) addMember(member string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slices.Contains(s.announced.addresses, host(member)) && !slices.Contains(s.ranked, member) {
+		s.ranked = append(s.ranked, member)
+	}
+}
+
+// pollMembers asks one server after another, until a server names the members. It runs when the client
+// has sent no request for maxQuiet. Its own requests restart that timer.
 func (api *API) pollMembers() {
-	if api.watches.Load() > 0 || len(api.tracker.names("")) > 0 {
-		api.readMembers(api.servers.order())
+	if api.watches.Load() == 0 && len(api.tracker.names("")) == 0 {
+		return
+	}
+	ctx := api.sharedContext()
+	for _, server := range api.servers.order() {
+		if res := api.ask(ctx, server, clusterRequest(), healthTimeout); res.members != "" {
+			api.learnMembers(server, res)
+			return
+		}
 	}
 }
 
-// readMembers asks one server after another, until a server names the members.
-func (api *API) readMembers(servers []string) {
-	api.mu.Lock()
-	shared := api.shared
-	api.mu.Unlock()
-	r := clusterRequest()
-	for _, server := range servers {
-		if api.closed.Load() {
-			return
-		}
-		ctx, cancel := context.WithTimeout(shared, healthTimeout)
-		o := api.roundTrip(ctx, server, server+r.path, r) // exchange might move to another cluster
-		cancel()
-		if o.members != "" && api.pin.refusal(server, o.origin) == nil {
-			if !api.adoptMembers(server, o.response) {
-				api.learnMembers(server, o.response)
-			}
-			return
-		}
+// ask returns a server's response, or a zero value if the server fails or belongs to another cluster.
+// Unlike exchange, it never moves the client to that cluster.
+func (api *API) ask(ctx context.Context, server string, r request, timeout time.Duration) response {
+	if api.closed.Load() {
+		return response{}
 	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	o := api.roundTrip(ctx, server, server+r.path, r)
+	if api.pin.refusal(server, o.origin) != nil {
+		return response{}
+	}
+	return o.response
+}
+
+func (api *API) sharedContext() context.Context {
+	api.mu.Lock()
+	defer api.mu.Unlock()
+	return api.shared
 }
 
 const (
@@ -110,12 +169,8 @@ func (api *API) discoverMembers(leader string) {
 	go func() {
 		defer api.background.leave()
 		if cluster, err := sendOnce[wire.Cluster](api.background.ctx, api, leader, clusterRequest(), api.attemptTimeout); err == nil {
-			var addresses []string
-			for _, m := range cluster.Members {
-				addresses = append(addresses, m.Address)
-			}
-			api.servers.setMembers(leader, addresses)
-			api.prefetch(api.servers.all())
+			api.servers.setMembers(leader, cluster.Members)
+			api.prefetch(api.servers.all()) // a failover must not wait for a slow name server
 		}
 	}()
 }
@@ -137,15 +192,15 @@ func (s *serverList) shouldRefreshMembers(leader string) bool {
 
 // setMembers appends new members to the known servers, and drops discovered servers that are no
 // longer members.
-func (s *serverList) setMembers(from string, members []string) {
+func (s *serverList) setMembers(from string, members []wire.Member) {
 	base, err := url.Parse(from)
 	if err != nil || len(members) == 0 {
 		return
 	}
 	var addresses []string
 	for _, member := range members {
-		if _, routed := s.routeTo(member); !routed {
-			addresses = append(addresses, baseURL(base.Scheme, member))
+		if _, routed := s.routeTo(member.Address); !routed {
+			addresses = append(addresses, baseURL(base.Scheme, member.Address))
 		}
 	}
 	s.mu.Lock()

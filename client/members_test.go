@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -43,6 +44,8 @@ func newChanging(leases endpoint) *changing {
 		case "/v1/cluster":
 			c.reads.Add(1)
 			return reply(wire.Cluster{})
+		case "/livez":
+			return respond(http.StatusOK, "{}")(r)
 		case "/v1/events":
 			return heartbeats(r)
 		}
@@ -228,6 +231,58 @@ func TestMembers_RewrittenListIsNotAChange(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		if got := c.api.servers.all(); len(got) != 1 {
 			t.Errorf("the client knows %v, want only the proxy", got)
+		}
+	})
+}
+
+func TestMembers_UnverifiedMemberGetsOnlyRareProbesWithoutTheKey(t *testing.T) {
+	for name, member := range map[string]endpoint{
+		"silent":        hang,
+		"stranger":      respond(http.StatusOK, "{}"),
+		"other cluster": inCluster("c2", respond(http.StatusOK, "{}")),
+		"requires TLS":  inCluster("c1", respond(http.StatusBadRequest, `{"code":"tls_required"}`)),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var probes atomic.Int64
+			cluster := newChanging(newGrants().RoundTrip)
+			cluster.nodes["b:1"] = func(r *http.Request) (*http.Response, error) {
+				probes.Add(1)
+				if r.Header.Get(wire.KeyHeader) != "" {
+					t.Errorf("%s: the key was sent to %s", name, r.URL)
+				}
+				return member(r)
+			}
+			c := clientOf(t, cluster.nodes, "a:1")
+			defer c.Close()
+			if err := c.API().SetKey("secret"); err != nil {
+				t.Fatal(err)
+			}
+			mustAcquire(t, c, "x", AcquireOptions{TTL: time.Hour})
+			time.Sleep(2 * time.Minute)
+			if got, n := c.api.servers.all(), probes.Load(); len(got) != 1 || n < 2 || n > 7 {
+				t.Errorf("%s: the client knows %v after %d probes, want only a:1 after 2 to 7", name, got, n)
+			}
+		})
+	}
+}
+
+func TestMembers_AlternatingListsCauseOneProbePerSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var probes atomic.Int64
+		cluster := newChanging(newGrants().RoundTrip)
+		cluster.nodes["b:1"] = func(r *http.Request) (*http.Response, error) {
+			probes.Add(1)
+			return hang(r)
+		}
+		c := clientOf(t, cluster.nodes, "a:1")
+		defer c.Close()
+		for i, members := range slices.Repeat([][]string{{"a:1", "b:1"}, {"a:1"}}, 50) {
+			cluster.set(members...)
+			mustAcquire(t, c, fmt.Sprint("x", i), AcquireOptions{})
+			time.Sleep(50 * time.Millisecond)
+		}
+		if n := probes.Load(); n == 0 || n > 5 {
+			t.Errorf("the client has sent %d probes in 5s, want 1 to 5", n)
 		}
 	})
 }

@@ -62,6 +62,8 @@ type request struct {
 	servers string
 	// serverChosen is set if the caller has chosen the server, and therefore the URL scheme.
 	serverChosen bool
+	// withoutKey is set if the server is not yet trusted with the API key.
+	withoutKey bool
 	// member, if set, is the ID of the node to which a gateway must pass the request.
 	member string
 	// stream, if set, describes a successful response that is returned unread.

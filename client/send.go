@@ -164,6 +164,9 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 		quiet.Reset(maxQuiet)
 	}
 	key := *api.key.Load()
+	if r.withoutKey {
+		key = ""
+	}
 	if err := api.servers.checkServer(server, key != "" && !r.serverChosen); err != nil {
 		return outcome{verdict: noEffect, err: unreachable(server, err)}
 	}

@@ -32,7 +32,7 @@ type serverList struct {
 	// them. A server that fails moves to the end, so that a silent server does not delay every
 	// call.
 	ranked    []string
-	announced string // the latest value of membersHeader
+	announced announcement
 	// discoveredAt is when the members were last requested, and discoveredFrom is the leader that
 	// received that request.
 	discoveredAt   time.Time

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from fake import World, on_fake_clock, silence
+from fake import World, on_fake_clock, problem, silence
 
 from leasehold import FOREVER
 
@@ -58,6 +58,16 @@ async def test_unreachable_and_foreign_members_get_only_rare_probes(world: World
     paths = [sent.path for sent in world.requests if sent.node != "a"]
     assert set(paths) == {"/livez"}
     assert len(paths) <= 12
+
+
+@on_fake_clock
+async def test_member_that_requires_tls_is_not_used_without_it(world: World) -> None:
+    connect(world, "a:1")
+    world.handlers["/livez"] = lambda _: asyncio.sleep(0, problem(400, "tls_required"))
+    await world.acquire()
+    await asyncio.sleep(10)
+    assert world.sent("/livez")
+    assert world.session.cluster.servers() == ["http://a:1"]
 
 
 @pytest.mark.parametrize("gateway", [True, False])

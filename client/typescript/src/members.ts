@@ -62,7 +62,8 @@ export class Members {
     for (let pause = 500 + 1000 * Math.random(); !this.reachable.has(server); pause *= 2) {
       await sleep(pause, signal);
       const response = await this.pin.probe(server).catch(() => undefined);
-      if (response && this.#isOwn(response) && !signal.aborted) this.reachable.add(server);
+      if (response?.status !== 200) continue; // tls_required also names the cluster
+      if (this.#isOwn(response) && !signal.aborted) this.reachable.add(server);
     }
   }
 }

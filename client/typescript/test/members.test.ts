@@ -50,17 +50,17 @@ test("neither a failover nor an idle client causes a request for the members", a
   assert.deepEqual([...world.of("cluster"), ...world.of("livez")], []);
 });
 
-test("unreachable and foreign members get only rare probes", async (t) => {
+test("unreachable, foreign and refusing members get only rare probes", async (t) => {
   const world = new World(t, { servers: "a:1" });
-  world.members = "a:1,b:1,c:1";
+  world.members = "a:1,b:1,c:1,d:1";
   const foreign = { headers: { "x-leasehold-cluster": "D" } };
   world.rule = ({ host, at }) =>
-    at > 50_000 ? "refuse" : { b: "silence" as const, c: foreign }[host];
+    at > 50_000 ? "refuse" : { b: "silence" as const, c: foreign, d: { status: 400 } }[host];
   await world.settle(world.client.acquire("job"));
   await world.advance(60_000);
   const others = world.sent.filter(({ host }) => host !== "a").map(({ op }) => op);
   assert.deepEqual(new Set(others), new Set(["livez"]));
-  assert.ok(others.length <= 12, `${others.length} probes were sent`);
+  assert.ok(others.length <= 18, `${others.length} probes were sent`);
 });
 
 for (const proxy of ["gateway", "load balancer"]) {

@@ -132,7 +132,7 @@ class Cluster:
             await asyncio.sleep(pause)
             pause *= 2
             with suppress(Failure):
-                if await self.link.identify(server, PROBE_TIMEOUT) == self.link.identity:
+                if await self.link.identify(server, PROBE_TIMEOUT, must_serve=True) == self.link.identity:
                     self._order.append(server)
 
     async def _poll_members(self) -> None:

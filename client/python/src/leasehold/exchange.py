@@ -262,12 +262,13 @@ class Link:
             await read_json(incoming)
         return incoming.status == 503
 
-    async def identify(self, server: str, limit: float) -> Identity:
+    async def identify(self, server: str, limit: float, *, must_serve: bool = False) -> Identity:
+        """Return the identity of a server. A refusal, such as tls_required, counts unless `must_serve` is set."""
         url = URL(server, "/livez")
         async with time_limit(limit), self._transport.open(url, {}, None, lambda: None) as incoming:
             body = await read_json(incoming)
         identity = Identity.of(incoming.headers)
-        if not identity.cluster:
+        if not identity.cluster or (must_serve and incoming.status != 200):
             raise Failure(field(body, "detail", "the response names no leasehold cluster"))
         return identity
 
