@@ -111,8 +111,9 @@ test test-packages check-shortened: export GOGC ?= 800
 # Without a seed, the property tests would try other cases in each run.
 test test-packages check-shortened: export RAPID_SEED ?= 1
 
+# With the race detector, package cluster can take more than 20 minutes on two busy cores.
 test-packages:
-	scripts/tests.sh except '$(WAITING)' -short $(RACE) -timeout 20m
+	scripts/tests.sh except '$(WAITING)' -short $(RACE) -timeout 40m
 
 # The race detector makes starting a process expensive, so more than four tests in parallel would
 # starve their nodes.
