@@ -248,6 +248,8 @@ func (h *hedge) askForLeader(ctx context.Context, server string) string {
 	v := api.fetchStatus(ctx, server, probeTimeout)
 	switch {
 	case v.err != nil, !api.pin.observe(server, v.origin) && api.pin.isSettled():
+	case !h.request.leaderOnly && !api.servers.isGiven(v.leader):
+		return server // it has just responded, whereas the leader may be unreachable from here
 	case v.leader != "" && api.servers.checkRedirect(server, v.leader, *api.key.Load()) == nil:
 		api.servers.setLeader(v.leader)
 		return v.leader

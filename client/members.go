@@ -34,8 +34,8 @@ type announcement struct {
 	header     string // the latest value
 	addresses  []string
 	hasChanged bool          // an earlier response had a different value
-	checkedAt  time.Time     // when the client last looked for members to probe
-	pause      time.Duration // until the next check; it doubles while a member is unknown
+	probedAt   time.Time     // when the latest probes began
+	pause      time.Duration // until the next probes; it doubles while a member is unknown
 }
 
 // learnMembers takes the members from a response of the pinned cluster.
@@ -67,18 +67,18 @@ func (s *serverList) noteAnnounced(header string) (isFirst bool) {
 		return hasLeft && !s.isGiven(server)
 	})
 	if isFirst = a.header == ""; isFirst {
-		a.checkedAt = time.Now() // short-lived clients rarely need the members
+		a.probedAt = time.Now() // short-lived clients rarely need the members
 	}
 	a.header, a.addresses, a.hasChanged, a.pause = header, addresses, !isFirst, discoveryDelay
 	return isFirst
 }
 
-// membersToProbe returns the announced members that are still unknown, if a check is due.
+// membersToProbe returns the announced members that are still unknown, or nil during a pause.
 func (s *serverList) membersToProbe(source string) (members []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := &s.announced
-	if time.Since(a.checkedAt) < a.pause {
+	if time.Since(a.probedAt) < a.pause {
 		return nil
 	}
 	if !a.hasChanged && !slices.Contains(a.addresses, host(source)) {
@@ -91,9 +91,8 @@ func (s *serverList) membersToProbe(source string) (members []string) {
 			members = append(members, member)
 		}
 	}
-	a.checkedAt = time.Now()
 	if len(members) > 0 {
-		a.pause *= 2
+		a.probedAt, a.pause = time.Now(), min(2*a.pause, discoveryInterval)
 	}
 	return members
 }

@@ -44,6 +44,8 @@ func newChanging(leases endpoint) *changing {
 		case "/v1/cluster":
 			c.reads.Add(1)
 			return reply(wire.Cluster{})
+		case "/v1/status":
+			return reply(wire.Status{Role: "follower", Leader: &wire.Node{ID: "b", Address: "b:1"}})
 		case "/livez":
 			return respond(http.StatusOK, "{}")(r)
 		case "/v1/events":
@@ -283,6 +285,48 @@ func TestMembers_AlternatingListsCauseOneProbePerSecond(t *testing.T) {
 		}
 		if n := probes.Load(); n == 0 || n > 5 {
 			t.Errorf("the client has sent %d probes in 5s, want 1 to 5", n)
+		}
+	})
+}
+
+func TestMembers_WatcherReturnsToItsServerIfMembersBecomeUnreachable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, begun := newChanging(newGrants().RoundTrip), time.Now()
+		cluster.set("a:1", "b:1", "c:1")
+		fading := func(r *http.Request) (*http.Response, error) {
+			if time.Since(begun) > streamLifetime/2 {
+				return hang(r)
+			}
+			return cluster.nodes["a:1"](r)
+		}
+		cluster.nodes["b:1"], cluster.nodes["c:1"] = fading, fading
+		c := clientOf(t, cluster.nodes, "a:1")
+		defer c.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for range c.API().Watch(ctx, WatchOptions{Moved: func(string, error) { cancel() }}) {
+		}
+		if gap := time.Since(begun) - streamLifetime; gap < 0 || gap > 2*time.Second {
+			t.Errorf("the watch continued %v after its stream had ended, want at most 2s", gap)
+		}
+	})
+}
+
+func TestMembers_NextResponseCorrectsAStaleList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newChanging(newGrants().RoundTrip)
+		c := clientOf(t, cluster.nodes, "a:1")
+		defer c.Close()
+		mustAcquire(t, c, "x", AcquireOptions{TTL: time.Hour})
+		time.Sleep(12 * time.Second)
+		cluster.set("a:1")
+		mustAcquire(t, c, "y", AcquireOptions{})
+		synctest.Wait()
+		cluster.set("a:1", "b:1")
+		mustAcquire(t, c, "z", AcquireOptions{})
+		synctest.Wait()
+		if got := c.api.servers.all(); !slices.Contains(got, "http://b:1") {
+			t.Errorf("the client knows %v, want b:1 too", got)
 		}
 	})
 }

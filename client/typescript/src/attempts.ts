@@ -81,7 +81,8 @@ export async function pursue<T>(
     if (call.renewal?.isFinal) return await response; // it already waits at every server
     using pending = new Scope([scope.signal], call.renewal?.repeatAt);
     const lateMs = Math.min(LATE_MS, ((call.renewal?.deadline ?? call.until) - now()) / 4);
-    const onAnswer = ({ server: target, address }: Leader) => {
+    const onAnswer = ({ server: leader, address }: Leader, reachable: string) => {
+      const target = call.anyNode ? reachable : leader;
       if (now() < pausedUntil || copiedFor.get(target) === address) return;
       if (address) copiedFor.set(target, address);
       send(target);

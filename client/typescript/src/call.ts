@@ -1,5 +1,7 @@
 /** A Call is the state that the attempts of one operation share. */
 export interface Call {
+  /** Any node can serve the call, so it does not depend on reaching the leader. */
+  anyNode?: boolean;
   signal: AbortSignal;
   /** The time at which to give up. */
   until: number;

@@ -25,7 +25,7 @@ export interface Leader {
 export class Finder {
   #order: readonly string[] = [];
   /** The late attempts that want the next answer. */
-  readonly #listeners = new Set<(leader: Leader) => void>();
+  readonly #listeners = new Set<(leader: Leader, reachable: string) => void>();
   #probedAt = -Infinity;
   #turn = 0;
 
@@ -61,7 +61,7 @@ export class Finder {
     server: string,
     lateMs: number,
     signal: AbortSignal,
-    onAnswer: (leader: Leader) => void,
+    onAnswer: (leader: Leader, reachable: string) => void,
   ): Promise<never> {
     const begun = now();
     await sleep(lateMs, signal);
@@ -85,7 +85,9 @@ export class Finder {
     this.#turn++;
     const leader = await this.#askWhoLeads(server);
     if (!leader) return;
-    for (const listener of this.#listeners) listener(leader);
+    // A leader that is not listed may be unreachable, whereas this server has just responded.
+    const reachable = this.resolver.servers.includes(leader.server) ? leader.server : server;
+    for (const listener of this.#listeners) listener(leader, reachable);
     this.#listeners.clear();
   }
 

@@ -6,6 +6,9 @@ import { addressOf, type Resolver } from "./resolver.js";
 import { Scope, sleep } from "./time.js";
 import type { HttpResponse } from "./transport.js";
 
+/** The longest time between two probes of an unreachable member. */
+const MAX_PAUSE_MS = 60_000;
+
 export class Members {
   /** The members that are not listed, and have responded at their own addresses. */
   readonly reachable = new Set<string>();
@@ -60,7 +63,7 @@ export class Members {
   /** Behind a load balancer, the address may be unreachable or belong to a stranger. */
   async #addWhenReachable(server: string, signal: AbortSignal): Promise<void> {
     for (let pause = 500 + 1000 * Math.random(); !this.reachable.has(server); pause *= 2) {
-      await sleep(pause, signal);
+      await sleep(Math.min(pause, MAX_PAUSE_MS), signal);
       const response = await this.pin.probe(server).catch(() => undefined);
       if (response?.status !== 200) continue; // tls_required also names the cluster
       if (this.#isOwn(response) && !signal.aborted) this.reachable.add(server);

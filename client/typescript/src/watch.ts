@@ -37,6 +37,7 @@ export async function* watch(
   signal: AbortSignal,
 ): AsyncGenerator<LeaseEvent, never> {
   const call = session.newEndlessCall(signal, `watch ${JSON.stringify(prefix)}`);
+  call.anyNode = true;
   let reportAt = now() + REPORT_INTERVAL_MS;
   for (let round = 0; ; round++) {
     using connection = new Scope([signal]);

@@ -63,6 +63,19 @@ test("unreachable, foreign and refusing members get only rare probes", async (t)
   assert.ok(others.length <= 18, `${others.length} probes were sent`);
 });
 
+test("a watch returns to its server if the other members have become unreachable", async (t) => {
+  const world = new World(t, { servers: "a:1" });
+  world.members = "a:1,b:1,c:1,d:1,e:1";
+  world.leader = "b";
+  world.rule = ({ host, op, at }) => {
+    if (host !== "a" && at > 2000) return "silence";
+    return op === "events" ? { stream: [] } : undefined;
+  };
+  calls.events?.(world.client).catch(() => undefined);
+  await world.advance(5000); // the first stream times out after 3 s
+  assert.equal(world.of("events").filter(({ host }) => host === "a").length, 2);
+});
+
 for (const proxy of ["gateway", "load balancer"]) {
   test(`a client stays with its ${proxy}`, async (t) => {
     const world = new World(t, { servers: "a:1" });

@@ -37,6 +37,7 @@ UNREACHABLE_AFTER = 5.0  # of silence from a server that is not configured
 REPORT_INTERVAL = 5.0  # between two reports of trouble that continues
 MAX_CONCURRENT_CALLS = 32  # waits, watches and renewals do not count
 MAX_LEARNED = 16  # servers that are not configured
+MAX_MEMBER_PAUSE = 60.0  # between two probes of an unreachable member
 MAX_QUIET = 5.0  # the longest time without a request while the client holds a lease or watches
 
 
@@ -130,7 +131,7 @@ class Cluster:
         pause = random.uniform(0.5, 1.5)
         while server not in self._order:
             await asyncio.sleep(pause)
-            pause *= 2
+            pause = min(2 * pause, MAX_MEMBER_PAUSE)
             with suppress(Failure):
                 if await self.link.identify(server, PROBE_TIMEOUT, must_serve=True) == self.link.identity:
                     self._order.append(server)
