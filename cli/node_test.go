@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -70,9 +71,13 @@ func startAsync(t *testing.T, data, address string, flags ...string) *server {
 		"leasehold", "serve", "--id", "n1", "--address", address, "--data", data, "--cluster", "n1=" + address,
 		"--heartbeat-timeout", "50ms", "--election-timeout", "50ms",
 	}, flags...)
+	ownsPort := strings.HasPrefix(address, "127.0.0.1:") && !acceptsConnections(address)
 	go func() {
 		defer close(s.ended)
 		s.code = Run(ctx, args, &s.stdout, &s.stderr, func(string) string { return "" })
+		if ownsPort {
+			awaitClosedPort(t, address)
+		}
 	}()
 	t.Cleanup(func() {
 		if api, err := s.calls(); err == nil {
@@ -85,6 +90,28 @@ func startAsync(t *testing.T, data, address string, flags ...string) *server {
 		}
 	})
 	return s
+}
+
+func acceptsConnections(address string) bool {
+	conn, err := net.DialTimeout("tcp", address, testTimeout)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
+// awaitClosedPort waits until the next node can use the port of a stopped node. A child that another
+// test is starting has a copy of every socket until it runs its program.
+func awaitClosedPort(t *testing.T, address string) {
+	deadline, tick := time.After(testTimeout), time.Tick(10*time.Millisecond)
+	for acceptsConnections(address) {
+		select {
+		case <-tick:
+		case <-deadline:
+			t.Errorf("%s still accepts connections after its node has stopped", address)
+			return
+		}
+	}
 }
 
 // wait waits until the node has exited, and returns its exit code.
