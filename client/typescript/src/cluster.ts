@@ -88,7 +88,8 @@ export class Cluster {
           return await pursue(this.finder, call, attempt, server, failed);
         } catch (error) {
           if (!(error instanceof Failure)) throw error;
-          failures.set(server, error);
+          // The end of the call says less than an earlier failure, such as an invalid certificate.
+          if (!ended() || !failures.has(server)) failures.set(server, error);
           if (error.advice.pauseMs) {
             pause = error.advice.pauseMs;
             break; // this server leads, and is now the first in the order

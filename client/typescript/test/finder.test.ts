@@ -260,3 +260,9 @@ test("a slow lookup is named, and outlives the call that started it", async (t) 
   await world.settle(world.client.acquire("job"));
   assert.equal(world.now, 15_000);
 });
+
+test("the end of a call does not hide why its earlier attempts have failed", async (t) => {
+  const world = new World(t, { servers: "a:1", timeoutMs: 2000 });
+  world.rule = ({ at }) => (at < 500 ? "refuse" : "unreachable");
+  await assert.rejects(world.settle(world.client.acquire("job")), /a:1: refuse/);
+});
