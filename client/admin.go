@@ -204,7 +204,13 @@ func sendOnce[T any](ctx context.Context, api *API, server string, r request, ti
 	}
 	outcomes := make(chan outcome, len(targets))
 	for _, target := range targets {
-		go func() { outcomes <- api.dispatch(ctx, target, r.target(target), r).classified(target, r) }()
+		go func() {
+			if err := api.checkNamedServer(ctx, target); err != nil {
+				outcomes <- outcome{verdict: noEffect, err: err}
+				return
+			}
+			outcomes <- api.dispatch(ctx, target, r.target(target), r).classified(target, r)
+		}()
 	}
 	var o outcome
 	for range targets {

@@ -44,7 +44,7 @@ func New(config Config) (*Client, error) {
 	}
 	c.renewer, c.claims.byName = newRenewer(c), make(map[string]*claim)
 	c.cleanupCtx, c.stopCleanup = context.WithCancel(context.Background())
-	api.tracker, api.background = leaseTracker{c}, c.tasks
+	api.tracker = leaseTracker{c}
 	api.closing, c.stopAPI = context.WithCancel(context.Background())
 	return c, nil
 }

@@ -40,7 +40,7 @@ import (
 //
 // A settled pin moves only to a successor: another life of the same cluster, or a cluster to which
 // a majority of the given servers belong. Before the pin moves, the client runs a member probe,
-// which contacts every known server. The pin moves at the end of the probe, unless a member of the
+// which contacts every known server, including the spares. The pin moves at the end of the probe, unless a member of the
 // pinned cluster has responded to any request since the probe began.
 //
 // A host name with several addresses has one vote, for the cluster that at least half of its
@@ -272,6 +272,13 @@ func (p *clusterPin) observe(server string, from origin) bool {
 	p.origin.life = cmp.Or(p.origin.life, from.life)
 	p.probe.stop()
 	return true
+}
+
+// includes reports whether an origin names the pinned cluster and life.
+func (p *clusterPin) includes(from origin) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return from.cluster != "" && from.matches(p.origin)
 }
 
 // refusal returns an error if a response comes from another cluster or life than the pin.

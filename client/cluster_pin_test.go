@@ -22,7 +22,7 @@ func nodeOf(o origin, e endpoint) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
 		resp, err := inCluster(o.cluster, func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/v1/cluster" {
-				return reply(wire.Cluster{Members: members})
+				return reply(wire.Cluster{Leader: &members[0].Node, Members: members})
 			}
 			return e(r)
 		})(r)
@@ -128,7 +128,7 @@ func TestAPI_FollowsARestoreDespiteShortTimeouts(t *testing.T) {
 	})
 }
 
-// An API does not discover members, but it remembers the leader to which it was redirected. While that
+// An API that has not learned the members yet remembers the leader to which it was redirected. While that
 // node responds, the API does not move to a restored cluster.
 func TestAPI_StaysWithALeaderKnownFromARedirect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

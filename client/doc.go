@@ -109,7 +109,7 @@
 //   - A copy of a request is what a server receives. Each attempt sends a copy, and a proxy may
 //     repeat or delay that copy.
 //   - A response is definitive if it ends the call: it is a success or a refusal; see response.go.
-//   - The given servers are those in Config.Servers. The client discovers the other servers.
+//   - The given servers are those in Config.Servers. The other members are spares; see spares.go.
 //   - The pinned cluster is the only cluster whose responses the client accepts. If that cluster is
 //     replaced, the client leaves it and moves to the new cluster; see cluster_pin.go.
 //

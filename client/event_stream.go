@@ -33,6 +33,7 @@ type eventStream struct {
 	entry    []wire.Event // events of a log entry that has not arrived completely
 	leaderAt time.Time    // when the server last knew a leader, or when the stream began
 
+	wasOpen   bool // the server has accepted the request
 	sawLeader bool
 }
 
@@ -55,7 +56,7 @@ func (s *eventStream) run(ctx context.Context) (*Error, verdict) {
 		return o.err, o.verdict
 	}
 	start := time.Now()
-	s.leaderAt = start
+	s.leaderAt, s.wasOpen = start, true
 	for frames := newFrameReader(o.stream); ; {
 		f, e := frames.next()
 		if e != nil {
@@ -162,11 +163,12 @@ func (s *eventStream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Erro
 	if w.stopAtUntil(); w.ended {
 		return nil, definitive
 	}
-	now := time.Now()
-	switch {
-	case beat.Leader != nil:
-		s.leaderAt, s.sawLeader = now, true
-	case now.Sub(s.leaderAt) >= leaderTimeout && (w.needLeader || len(w.api.servers.all()) > 1):
+	if beat.Leader != nil {
+		s.leaderAt, s.sawLeader = time.Now(), true
+		return nil, definitive
+	}
+	w.api.probeSpares(false)
+	if time.Since(s.leaderAt) >= leaderTimeout && (w.needLeader || len(w.api.servers.all()) > 1) {
 		return &Error{
 			Problem: wire.Problem{Code: "no_leader", Detail: fmt.Sprintf("%s: the node has had no leader for %v", host(s.server), leaderTimeout)},
 			Server:  withoutIP(s.server), source: s.server,

@@ -127,7 +127,12 @@ func within(t *testing.T, d time.Duration) context.Context {
 // inside a synctest bubble.
 type network map[string]func(*http.Request) (*http.Response, error)
 
-func (n network) RoundTrip(r *http.Request) (*http.Response, error) { return n[r.URL.Host](r) }
+func (n network) RoundTrip(r *http.Request) (*http.Response, error) {
+	if n[r.URL.Host] == nil {
+		return refuse(r)
+	}
+	return n[r.URL.Host](r)
+}
 
 func (n network) client(t *testing.T, config Config) *API {
 	t.Helper()

@@ -509,7 +509,7 @@ func TestServerList_RefreshesMembersOnlyForAnUnfamiliarLeader(t *testing.T) {
 			want   bool
 		}{{time.Second, "a", true}, {time.Second, "b", false}, {time.Second, "new", true}, {time.Second, "new", false}, {time.Minute, "b", true}} {
 			time.Sleep(step.after)
-			if got := list.shouldRefreshMembers("http://" + step.leader + ":1"); got != step.want {
+			if got := list.shouldRequestMembers("http://" + step.leader + ":1"); got != step.want {
 				t.Errorf("step %d: a response of %s causes a refresh: %v, want %v", i, step.leader, got, step.want)
 			}
 		}

@@ -20,19 +20,23 @@ const (
 // route says that a member is reached through a gateway.
 type route struct{ gateway, id string }
 
-// addRoutes records the members in a gateway's response to /v1/status or /v1/cluster. If the user has
-// configured the address of a member, the client continues to contact that member directly.
-func (s *serverList) addRoutes(gateway string, body []byte) {
+// noteNamed records the members in a response to /v1/status or /v1/cluster. A member that a gateway names
+// is reached through that gateway, unless the user has configured the address of that member.
+func (s *serverList) noteNamed(server string, res response) {
 	var named struct {
 		wire.Node
 		Leader         wire.Node
 		Peers, Members []wire.Node
 	}
-	_ = json.Unmarshal(body, &named) // the body may be anything
+	_ = json.Unmarshal(res.body, &named) // the body may be anything
 	for _, member := range slices.Concat(named.Peers, named.Members, []wire.Node{named.Node, named.Leader}) {
-		isOtherServer := func(given string) bool { return host(given) == member.Address && given != withoutIP(gateway) }
-		if member.Address != "" && !slices.ContainsFunc(s.given, isOtherServer) {
-			s.routes.Store(member.Address, route{gateway, member.ID})
+		isOtherServer := func(given string) bool { return host(given) == member.Address && given != withoutIP(server) }
+		switch {
+		case member.Address == "":
+		case !res.gateway:
+			s.namedBy.Store(member.Address, res.origin.cluster)
+		case !slices.ContainsFunc(s.given, isOtherServer):
+			s.routes.Store(member.Address, route{server, member.ID})
 		}
 	}
 }

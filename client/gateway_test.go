@@ -88,8 +88,8 @@ func TestGateway_MembersAreNotDiscovered(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if _, discovered := c.api.servers.routeTo("n2:2"); !discovered || !slices.Equal(c.api.servers.all(), []string{"http://a:1"}) {
-			t.Errorf("the client knows the servers %v (discovery has run: %t), want only the gateway", c.api.servers.all(), discovered)
+		if got := c.api.servers.known(); !slices.Equal(got, []string{"http://a:1"}) {
+			t.Errorf("the client knows the servers %v, want only the gateway", got)
 		}
 		if _, err := c.API().Members(t.Context()); err != nil {
 			t.Error(err)

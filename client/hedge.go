@@ -130,6 +130,7 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 				next.Reset(min(wait, h.probePause(time.Since(begun))))
 				continue
 			}
+			h.api.probeSpares(true)
 			switch {
 			case askAll:
 				askAll = false
@@ -240,8 +241,8 @@ func (h *hedge) probe(answers chan<- string) {
 	}()
 }
 
-// askForLeader returns the leader that a server names. If the client may not contact that leader, it returns
-// the server itself, which may be a load balancer. It does so too for a request that needs no leader. Otherwise
+// askForLeader returns the leader that a server names. If that leader is not in use, it returns the server itself,
+// which redirects the request or is a load balancer. It does so too for a request that needs no leader. Otherwise
 // it returns "".
 func (h *hedge) askForLeader(ctx context.Context, server string) string {
 	api := h.api
@@ -250,13 +251,18 @@ func (h *hedge) askForLeader(ctx context.Context, server string) string {
 	case v.err != nil, !api.pin.observe(server, v.origin) && api.pin.isSettled():
 	case !h.request.leaderOnly && !api.servers.isGiven(v.leader):
 		return server // it has just responded, whereas the leader may be unreachable from here
-	case v.leader != "" && api.servers.checkRedirect(server, v.leader, *api.key.Load()) == nil:
+	case api.usesNamedLeader(v):
 		api.servers.setLeader(v.leader)
 		return v.leader
 	case !h.request.leaderOnly, v.leader != "" && h.isFirstDetour(v):
 		return server
 	}
 	return ""
+}
+
+// usesNamedLeader reports whether a request may go directly to the leader that a status names.
+func (api *API) usesNamedLeader(v serverStatus) bool {
+	return v.leader != "" && api.servers.uses(v.leader) && api.servers.checkRedirect(v.server, v.leader, *api.key.Load()) == nil
 }
 
 // isFirstDetour reports whether the call has not yet tried to reach a leader through the node that names it.

@@ -164,7 +164,9 @@ func TestAPI_AllServersSlow_ReceiveFewProbes(t *testing.T) {
 				probes.Add(1)
 				return hang(r)
 			}
-			time.Sleep(2500 * time.Millisecond)
+			if !sleep(r.Context(), 2500*time.Millisecond) {
+				return nil, r.Context().Err()
+			}
 			return g.RoundTrip(r)
 		}
 		api := network{"a:1": slow, "b:2": slow, "c:3": slow}.client(t, Config{Servers: []string{"a:1", "b:2", "c:3"}})
@@ -224,19 +226,6 @@ func TestAPI_Acquire_HedgedAndUnknown_NamesItsRequest(t *testing.T) {
 		_, err := api.Acquire(t.Context(), a)
 		if e, ok := errors.AsType[*Error](err); !ok || !errors.Is(err, ErrUnknown) || e.RequestID == "" {
 			t.Errorf("Acquire returned %+v, want ErrUnknown with a request ID", err)
-		}
-	})
-}
-
-// If the only configured server is paused, the client sends the request to a member that it has
-// discovered.
-func TestAPI_OnlyGivenServerPaused_UsesDiscoveredMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		api := network{"a:1": hang, "b:2": newGrants().RoundTrip}.client(t, Config{Servers: []string{"a:1"}})
-		api.servers.setMembers("http://a:1", []wire.Member{{Node: wire.Node{Address: "a:1"}}, {Node: wire.Node{Address: "b:2"}}})
-		begun := time.Now()
-		if _, err := api.Acquire(t.Context(), acquireA); err != nil || time.Since(begun) > 400*time.Millisecond {
-			t.Errorf("Acquire returned %v after %v, want a grant within 400ms", err, time.Since(begun))
 		}
 	})
 }

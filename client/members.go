@@ -2,8 +2,8 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -11,205 +11,157 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// All members may be replaced while a client runs, so it learns them from the header of each
-// response; docs/use/write-a-client.md has the rules. Behind a load balancer, an announced address
-// may be unreachable or belong to a stranger. It therefore gets only probes, without the API key,
-// until it has responded as a node of the pinned cluster.
+// All members may be replaced while a client runs, so it learns them from the header of each response.
+// That header is missing behind a proxy and at an older node, and the client then requests /v1/cluster.
+// In both cases, the members become spares; see spares.go.
 //
-//	announced ── a probe succeeds ──▶ in serverList.ranked ── no longer announced ──▶ forgotten
-//
-// Only a response starts probes, so an idle client sends none. These races are possible:
-//
-//   - A response is late, or comes from a node that lags. The next response corrects the list.
-//   - A member leaves during its probe, or two probes of a member overlap. addMember checks both.
+// A list may be outdated, because its response was late or came from a node that lags. The next list
+// corrects it.
 const (
 	membersHeader = "X-Leasehold-Members"
 	// maxQuiet is the longest time without a request while the client holds a lease or watches.
 	// It exceeds the time between two renewals of the default TTL.
 	maxQuiet = 5 * time.Second
+	// discoveryInterval is how often a familiar server without the header is asked for the members.
+	// discoveryDelay is the time before the first request, and the minimum between any two requests.
+	// Short-lived clients rarely need the members.
+	discoveryInterval = time.Minute
+	discoveryDelay    = time.Second
 )
 
-// announcement is what the client knows from membersHeader.
-type announcement struct {
-	header     string // the latest value
-	addresses  []string
-	hasChanged bool          // an earlier response had a different value
-	probedAt   time.Time     // when the latest probes began
-	pause      time.Duration // until the next probes; it doubles while a member is unknown
-}
-
-// learnMembers takes the members from a response of the pinned cluster.
+// learnMembers takes the members from a response of the pinned cluster, or requests them if that is due.
 func (api *API) learnMembers(server string, res response) {
-	s, hasClient := api.servers, api.background != nil
-	staysWithGiven := s.onlyGiven || !hasClient && s.isSingle()
-	if res.members == "" || res.gateway || staysWithGiven {
+	if api.servers.onlyGiven || res.gateway {
 		return
 	}
-	if isFirst := s.noteAnnounced(res.members); isFirst {
-		api.quiet.Store(time.AfterFunc(maxQuiet, api.pollMembers))
+	// A proxy may drop the header that names the cluster.
+	if res.origin.cluster == "" && (!api.servers.isGiven(server) || api.pin.provisionalID() == "") {
+		return
 	}
-	for _, member := range s.membersToProbe(server) {
-		go api.probeMember(api.sharedContext(), member)
+	api.quietOnce.Do(func() { api.quiet.Store(time.AfterFunc(maxQuiet, api.pollMembers)) })
+	switch {
+	case res.members != "":
+		api.setMembers(server, res.members)
+	case res.status == http.StatusOK && api.servers.shouldRequestMembers(server):
+		go api.requestMembers(api.sharedContext(), server, api.attemptTimeout)
 	}
 }
 
-// noteAnnounced records a value of membersHeader, and forgets the members that have left.
-func (s *serverList) noteAnnounced(header string) (isFirst bool) {
+// shouldRequestMembers reports whether to request the members from a server that has not announced them.
+// Only one of several concurrent callers gets true.
+func (s *serverList) shouldRequestMembers(server string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a := &s.announced
-	if header == a.header {
+	since := time.Since(s.discoveredAt)
+	// An ordinary failover causes no request, because the whole fleet would send it at the worst moment.
+	isFamiliar := server == s.discoveredFrom || s.discoveredFrom != "" && slices.Contains(s.ranked, server)
+	if since < discoveryDelay || isFamiliar && since < discoveryInterval {
 		return false
 	}
-	addresses := strings.Split(header, ",")
-	s.ranked = slices.DeleteFunc(s.ranked, func(server string) bool {
-		hasLeft := slices.Contains(a.addresses, host(server)) && !slices.Contains(addresses, host(server))
-		return hasLeft && !s.isGiven(server)
-	})
-	if isFirst = a.header == ""; isFirst {
-		a.probedAt = time.Now() // short-lived clients rarely need the members
-	}
-	a.header, a.addresses, a.hasChanged, a.pause = header, addresses, !isFirst, discoveryDelay
-	return isFirst
+	s.discoveredAt, s.discoveredFrom = time.Now(), server
+	return true
 }
 
-// membersToProbe returns the announced members that are still unknown, or nil during a pause.
-func (s *serverList) membersToProbe(source string) (members []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	a := &s.announced
-	if time.Since(a.probedAt) < a.pause {
-		return nil
-	}
-	if !a.hasChanged && !slices.Contains(a.addresses, host(source)) {
-		return nil // a load balancer is enough until the members change
-	}
-	scheme, _, _ := strings.Cut(source, ":")
-	for _, address := range a.addresses {
-		member := baseURL(scheme, address)
-		if _, routed := s.routeTo(address); !routed && !s.isGiven(member) && !slices.Contains(s.ranked, member) {
-			members = append(members, member)
-		}
-	}
-	if len(members) > 0 {
-		a.probedAt, a.pause = time.Now(), min(2*a.pause, discoveryInterval)
-	}
-	return members
-}
-
-// probeMember starts to use a member if it serves the pinned cluster. A refusal, such as tls_required,
-// also names the cluster, and does not count.
-func (api *API) probeMember(ctx context.Context, member string) {
-	r := get("/livez", nil)
-	r.withoutKey = true
-	if res := api.ask(ctx, member, r, probeTimeout); res.status == http.StatusOK && res.origin.cluster != "" {
-		api.servers.addMember(member)
-	}
-}
-
-func (s *serverList) addMember(member string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if slices.Contains(s.announced.addresses, host(member)) && !slices.Contains(s.ranked, member) {
-		s.ranked = append(s.ranked, member)
-	}
-}
-
-// pollMembers asks one server after another, until a server names the members. It runs when the client
-// has sent no request for maxQuiet. Its own requests restart that timer.
+// pollMembers runs when the client has sent no request for maxQuiet. Its own requests restart that timer.
 func (api *API) pollMembers() {
 	if api.watches.Load() == 0 && len(api.tracker.names("")) == 0 {
 		return
 	}
 	ctx := api.sharedContext()
-	for _, server := range api.servers.order() {
-		if res := api.ask(ctx, server, clusterRequest(), healthTimeout); res.members != "" {
-			api.learnMembers(server, res)
-			return
+	askInTurn := func(servers []string) bool {
+		for _, server := range servers {
+			if api.servers.uses(server) && api.requestMembers(ctx, server, healthTimeout) {
+				return true
+			}
+			api.servers.failed(server)
 		}
+		return false
+	}
+	if servers := api.servers.order(); !askInTurn(servers) && api.awaitSpare(ctx, servers) {
+		askInTurn(api.servers.order())
 	}
 }
 
-// ask returns a server's response, or a zero value if the server fails or belongs to another cluster.
-// Unlike exchange, it never moves the client to that cluster.
+// requestMembers asks a server for the members, and reports whether that server knows them.
+func (api *API) requestMembers(ctx context.Context, server string, timeout time.Duration) bool {
+	res := api.ask(ctx, server, clusterRequest(), timeout)
+	if res.gateway || !api.pin.includes(res.origin) {
+		return res.gateway
+	}
+	list := res.members
+	if list == "" {
+		list = listedMembers(res)
+	}
+	if list != "" {
+		api.setMembers(server, list)
+	}
+	return list != ""
+}
+
+// listedMembers returns the members in a response to /v1/cluster, in the format of membersHeader. It
+// returns "" if the node may be outdated, because it knows no leader or is not in its own list.
+func listedMembers(res response) string {
+	var cluster wire.Cluster
+	if json.Unmarshal(res.body, &cluster) != nil || cluster.Leader == nil {
+		return ""
+	}
+	var addresses []string
+	isListed := res.node == "" // a proxy may drop the header
+	for _, member := range cluster.Members {
+		addresses = append(addresses, member.Address)
+		isListed = isListed || member.ID == res.node
+	}
+	if !isListed {
+		return ""
+	}
+	return strings.Join(addresses, ",")
+}
+
+// setMembers records a list of members that a server has sent.
+func (api *API) setMembers(server, list string) {
+	added := api.servers.replaceSpares(server, list)
+	api.prefetch(added) // a failover must not wait for a slow name server
+}
+
+// replaceSpares makes the members in a list the spares, and returns those that are new.
+func (s *serverList) replaceSpares(source, list string) (added []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.discoveredAt, s.discoveredFrom = time.Now(), source
+	if list == s.members {
+		return nil
+	}
+	scheme, _, _ := strings.Cut(source, ":")
+	spares := make(map[string]*spare)
+	for address := range strings.SplitSeq(list, ",") {
+		member := baseURL(scheme, address)
+		if _, routed := s.routeTo(address); routed || s.isGiven(member) || spares[member] != nil {
+			continue
+		}
+		if spares[member] = s.spares[member]; spares[member] == nil {
+			spares[member] = new(spare)
+			added = append(added, member)
+		}
+	}
+	hasLeft := func(server string) bool { return !s.isGiven(server) && spares[server] == nil }
+	s.members, s.spares = list, spares
+	s.ranked = append(slices.DeleteFunc(s.ranked, hasLeft), added...)
+	return added
+}
+
+// ask returns a server's response, or a zero value if the server fails. Unlike exchange, it never moves
+// the client to another cluster.
 func (api *API) ask(ctx context.Context, server string, r request, timeout time.Duration) response {
 	if api.closed.Load() {
 		return response{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	o := api.roundTrip(ctx, server, server+r.path, r)
-	if api.pin.refusal(server, o.origin) != nil {
-		return response{}
-	}
-	return o.response
+	return api.roundTrip(ctx, server, server+r.path, r).response
 }
 
 func (api *API) sharedContext() context.Context {
 	api.mu.Lock()
 	defer api.mu.Unlock()
 	return api.shared
-}
-
-const (
-	// discoveryInterval is how often a familiar leader is asked for the members. discoveryDelay is
-	// the time before the first request, and the minimum between any two requests. Short-lived
-	// clients rarely need the members.
-	discoveryInterval = time.Minute
-	discoveryDelay    = time.Second
-)
-
-// discoverMembers requests the members from a leader that has just responded, if a refresh is due.
-// That also works with a gateway, and with an older node, which does not send membersHeader.
-func (api *API) discoverMembers(leader string) {
-	if api.background == nil || !api.servers.shouldRefreshMembers(leader) || !api.background.enter() {
-		return
-	}
-	go func() {
-		defer api.background.leave()
-		if cluster, err := sendOnce[wire.Cluster](api.background.ctx, api, leader, clusterRequest(), api.attemptTimeout); err == nil {
-			api.servers.setMembers(leader, cluster.Members)
-			api.prefetch(api.servers.all()) // a failover must not wait for a slow name server
-		}
-	}()
-}
-
-// shouldRefreshMembers reports whether to request the members from a leader. Only one of several
-// concurrent callers gets true.
-func (s *serverList) shouldRefreshMembers(leader string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	since := time.Since(s.discoveredAt)
-	// An ordinary failover causes no request, because the whole fleet would send it at the worst moment.
-	isFamiliar := leader == s.discoveredFrom || s.discoveredFrom != "" && slices.Contains(s.ranked, leader)
-	if s.onlyGiven || since < discoveryDelay || isFamiliar && since < discoveryInterval {
-		return false
-	}
-	s.discoveredAt, s.discoveredFrom = time.Now(), leader
-	return true
-}
-
-// setMembers appends new members to the known servers, and drops discovered servers that are no
-// longer members.
-func (s *serverList) setMembers(from string, members []wire.Member) {
-	base, err := url.Parse(from)
-	if err != nil || len(members) == 0 {
-		return
-	}
-	var addresses []string
-	for _, member := range members {
-		if _, routed := s.routeTo(member.Address); !routed {
-			addresses = append(addresses, baseURL(base.Scheme, member.Address))
-		}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.ranked = slices.DeleteFunc(s.ranked, func(server string) bool {
-		return !s.isGiven(server) && !slices.Contains(addresses, server)
-	})
-	for _, server := range addresses {
-		if !s.isGiven(server) && !slices.Contains(s.ranked, server) {
-			s.ranked = append(s.ranked, server)
-		}
-	}
 }

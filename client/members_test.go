@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -105,7 +104,7 @@ func TestMembers_WaiterAndWatcherLearnNewNodes(t *testing.T) {
 			time.Sleep(11 * time.Second)
 			cluster.set("a:1", "b:1", "c:1")
 			time.Sleep(maxQuiet)
-			if got := api.servers.all(); !slices.Contains(got, "http://c:1") {
+			if got := api.servers.known(); !slices.Contains(got, "http://c:1") {
 				t.Errorf("the %s knows %v, want c:1 too", name, got)
 			}
 		})
@@ -123,8 +122,8 @@ func TestMembers_RenewingOrIdleClientDoesNotPoll(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		l.Drop()
 		time.Sleep(time.Hour)
-		if got := cluster.reads.Load(); got != 1 {
-			t.Errorf("the client has read the members %d times, want only its first discovery", got)
+		if got := cluster.reads.Load(); got != 0 {
+			t.Errorf("the client has read the members %d times, want 0", got)
 		}
 	})
 }
@@ -188,107 +187,6 @@ func TestMembers_WatcherReturnsToItsBalancerIfMembersAreUnreachable(t *testing.T
 	})
 }
 
-func TestMembers_WaiterBehindABalancerLearnsOnlyReachableMembers(t *testing.T) {
-	for _, isReachable := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			cluster := newChanging(queueing(newGrants().RoundTrip))
-			node := cluster.nodes["a:1"]
-			cluster.nodes["balancer:1"] = func(r *http.Request) (*http.Response, error) {
-				forwarded := r.Clone(r.Context())
-				forwarded.URL.Host = "a:1"
-				return node(forwarded)
-			}
-			if !isReachable {
-				cluster.nodes["a:1"], cluster.nodes["c:1"] = hang, hang
-			}
-			c := clientOf(t, cluster.nodes, "balancer:1")
-			defer c.Close()
-			go c.Acquire(t.Context(), "x", AcquireOptions{Wait: time.Minute})
-			time.Sleep(5 * time.Second)
-			cluster.set("a:1", "c:1")
-			time.Sleep(10 * time.Second)
-			if got := c.api.servers.all(); slices.Contains(got, "http://c:1") != isReachable {
-				t.Errorf("the waiter knows %v, and c:1 is reachable: %v", got, isReachable)
-			}
-		})
-	}
-}
-
-// A proxy may replace the addresses in a body, and leave the header as it is.
-func TestMembers_RewrittenListIsNotAChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cluster := newChanging(newGrants().RoundTrip)
-		node := cluster.nodes["a:1"]
-		cluster.nodes["proxy:1"] = inCluster("c1", func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path == "/v1/cluster" {
-				return reply(wire.Cluster{Members: []wire.Member{{Node: wire.Node{Address: "proxy:1"}}}})
-			}
-			forwarded := r.Clone(r.Context())
-			forwarded.URL.Host = "a:1"
-			return node(forwarded)
-		})
-		c := clientOf(t, cluster.nodes, "proxy:1")
-		defer c.Close()
-		mustAcquire(t, c, "x", AcquireOptions{})
-		time.Sleep(20 * time.Second)
-		if got := c.api.servers.all(); len(got) != 1 {
-			t.Errorf("the client knows %v, want only the proxy", got)
-		}
-	})
-}
-
-func TestMembers_UnverifiedMemberGetsOnlyRareProbesWithoutTheKey(t *testing.T) {
-	for name, member := range map[string]endpoint{
-		"silent":        hang,
-		"stranger":      respond(http.StatusOK, "{}"),
-		"other cluster": inCluster("c2", respond(http.StatusOK, "{}")),
-		"requires TLS":  inCluster("c1", respond(http.StatusBadRequest, `{"code":"tls_required"}`)),
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			var probes atomic.Int64
-			cluster := newChanging(newGrants().RoundTrip)
-			cluster.nodes["b:1"] = func(r *http.Request) (*http.Response, error) {
-				probes.Add(1)
-				if r.Header.Get(wire.KeyHeader) != "" {
-					t.Errorf("%s: the key was sent to %s", name, r.URL)
-				}
-				return member(r)
-			}
-			c := clientOf(t, cluster.nodes, "a:1")
-			defer c.Close()
-			if err := c.API().SetKey("secret"); err != nil {
-				t.Fatal(err)
-			}
-			mustAcquire(t, c, "x", AcquireOptions{TTL: time.Hour})
-			time.Sleep(2 * time.Minute)
-			if got, n := c.api.servers.all(), probes.Load(); len(got) != 1 || n < 2 || n > 7 {
-				t.Errorf("%s: the client knows %v after %d probes, want only a:1 after 2 to 7", name, got, n)
-			}
-		})
-	}
-}
-
-func TestMembers_AlternatingListsCauseOneProbePerSecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var probes atomic.Int64
-		cluster := newChanging(newGrants().RoundTrip)
-		cluster.nodes["b:1"] = func(r *http.Request) (*http.Response, error) {
-			probes.Add(1)
-			return hang(r)
-		}
-		c := clientOf(t, cluster.nodes, "a:1")
-		defer c.Close()
-		for i, members := range slices.Repeat([][]string{{"a:1", "b:1"}, {"a:1"}}, 50) {
-			cluster.set(members...)
-			mustAcquire(t, c, fmt.Sprint("x", i), AcquireOptions{})
-			time.Sleep(50 * time.Millisecond)
-		}
-		if n := probes.Load(); n == 0 || n > 5 {
-			t.Errorf("the client has sent %d probes in 5s, want 1 to 5", n)
-		}
-	})
-}
-
 func TestMembers_WatcherReturnsToItsServerIfMembersBecomeUnreachable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster, begun := newChanging(newGrants().RoundTrip), time.Now()
@@ -325,8 +223,23 @@ func TestMembers_NextResponseCorrectsAStaleList(t *testing.T) {
 		cluster.set("a:1", "b:1")
 		mustAcquire(t, c, "z", AcquireOptions{})
 		synctest.Wait()
-		if got := c.api.servers.all(); !slices.Contains(got, "http://b:1") {
+		if got := c.api.servers.known(); !slices.Contains(got, "http://b:1") {
 			t.Errorf("the client knows %v, want b:1 too", got)
 		}
 	})
+}
+
+func TestListedMembers_IgnoresAnOutdatedNode(t *testing.T) {
+	const members = `"members":[{"id":"a","address":"a:1"},{"id":"b","address":"b:1"}]`
+	for _, tc := range []struct{ node, body, want string }{
+		{"a", `{"leader":{"id":"b"},` + members + `}`, "a:1,b:1"},
+		{"", `{"leader":{"id":"b"},` + members + `}`, "a:1,b:1"},
+		{"c", `{"leader":{"id":"b"},` + members + `}`, ""},
+		{"a", `{"leader":null,` + members + `}`, ""},
+		{"a", `<html>`, ""},
+	} {
+		if got := listedMembers(response{node: tc.node, body: []byte(tc.body)}); got != tc.want {
+			t.Errorf("the response %s of node %q lists the members %q, want %q", tc.body, tc.node, got, tc.want)
+		}
+	}
 }

@@ -43,7 +43,7 @@ func (api *API) joinPollLocked(field **poll, timeout time.Duration, decide func(
 	if *field != nil {
 		return *field
 	}
-	known := api.servers.order()
+	known := api.servers.known()
 	for server, o := range p.origins { // includes former leaders that only a redirect has named
 		if o.matches(p.origin) && !slices.Contains(known, server) {
 			known = append(known, server)
@@ -110,6 +110,7 @@ func (api *API) fetchStatus(ctx context.Context, server string, timeout time.Dur
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	r := get("/v1/status", nil)
+	r.withoutKey = !api.servers.uses(server) // a refusal also names the cluster
 	o := api.roundTrip(ctx, server, server+r.path, r)
 	if o.err != nil {
 		return serverStatus{server: server, err: o.err}

@@ -26,6 +26,7 @@ type response struct {
 	status   int
 	location string
 	origin   origin
+	node     string // the server's node ID, or ""
 	term     uint64 // the server's Raft term, or 0
 	members  string // the value of membersHeader
 	listed   bool   // the server has confirmed the list of servers in the request
@@ -62,6 +63,7 @@ func newResponse(resp *http.Response, body []byte) response {
 		status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body),
 		listed: resp.Header.Get(listedHeader) == "true", closed: resp.Close, term: term, body: body,
 		gateway: resp.Header.Get(gatewayHeader) == "true", members: resp.Header.Get(membersHeader),
+		node: resp.Header.Get("X-Leasehold-Node"),
 	}
 }
 

@@ -50,6 +50,9 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 			if ctx.Err() != nil {
 				break
 			}
+			if !api.servers.uses(server) { // an earlier attempt may have taken a long time
+				continue
+			}
 			if err := api.pin.checkNotLeft(r.cluster); err != nil {
 				return response{}, err
 			}
@@ -89,7 +92,8 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 				// Another service may have taken over the address. A retry is useless if that is
 				// true of all servers. A retry is unsafe if the request is not idempotent, because
 				// the service may have forwarded it.
-				if otherServices++; failures.unknown == nil && (r.notIdempotent || otherServices == len(order)) {
+				otherServices++
+				if failures.unknown == nil && (r.notIdempotent || otherServices == len(order) && !api.awaitSpare(ctx, order)) {
 					return response{}, o.err
 				}
 			}
@@ -103,7 +107,7 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 // respondingServer returns the server for the next attempt. A request that is not idempotent cannot be
 // hedged, so a hedged status request first finds a leader that responds, unless the leader just did.
 func (api *API) respondingServer(ctx context.Context, server string, r request) string {
-	if !r.notIdempotent || len(api.servers.order()) == 1 || api.servers.respondedWithin(time.Second) {
+	if !r.notIdempotent || len(api.servers.known()) == 1 || api.servers.respondedWithin(time.Second) {
 		return server
 	}
 	status := get("/v1/status", nil)
@@ -113,10 +117,11 @@ func (api *API) respondingServer(ctx context.Context, server string, r request) 
 		if o.verdict != definitive {
 			return api.servers.order()[0]
 		}
-		server = api.parseStatus(o.server, o.response).leader
-		if server == "" || server == o.server || api.servers.checkRedirect(o.server, server, *api.key.Load()) != nil {
+		v := api.parseStatus(o.server, o.response)
+		if v.leader == o.server || !api.usesNamedLeader(v) {
 			return o.server
 		}
+		server = v.leader
 	}
 	return server
 }

@@ -40,7 +40,7 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 			h.move(server, "")
 		}
 	}()
-	begun := time.Now()
+	begun, first := time.Now(), server
 	o, redirected := api.dispatch(ctx, server, server+r.path, r), false
 	for sent := 1; o.err == nil && o.status == http.StatusTemporaryRedirect; sent++ {
 		leader, target, ok := o.redirectTarget(server + r.path)
@@ -66,10 +66,20 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 	o = o.classified(responder, r)
 	o.server, o.redirected = responder, redirected
 	switch {
+	case o.status == http.StatusUnauthorized && !api.servers.isGiven(first) && !api.servers.isGiven(responder):
+		// Only a given server can end the call in this way, because it may be a proxy that adds the key.
+		o.verdict, o.err = noEffect, unreachable(responder, errKeyRefused)
+	case o.status == 0 && server != first:
+		o.err.Detail, o.err.source = host(first)+" redirected to "+o.err.Detail, first
+	}
+	switch {
 	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), errAttemptTimeout):
 		// The caller has cancelled or run out of time, which says nothing about the server.
 	case o.verdict != definitive && !o.err.isOverloaded():
 		api.servers.failed(server)
+		api.probeSpares(true)
+	case o.err != nil && !api.servers.uses(responder):
+		// The response has ended the use of its server; see noteResponse.
 	case r.leaderOnly && o.verdict != definitive:
 		api.servers.setLeader(server)
 	case r.leaderOnly:
@@ -78,7 +88,6 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 			took = 0 // the time in the queue says nothing about the server's speed
 		}
 		api.servers.leaderResponded(responder, took)
-		api.discoverMembers(responder)
 	}
 	return o
 }
@@ -187,16 +196,20 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
 		err = errUnhealthy
 	}
+	if err != nil && ctx.Err() == nil {
+		api.servers.stopUsing(server)
+	}
 	switch {
 	case err != nil && conn.neverConnected(err, api.tracesConns):
 		return api.notSent(server, err)
 	case err != nil:
 		return lostResponse(server, r, err)
-	case res.status == http.StatusUnauthorized && key != *api.key.Load():
+	case res.status == http.StatusUnauthorized && !r.withoutKey && key != *api.key.Load():
 		return outcome{verdict: noEffect, err: res.classify(server, r).err} // the next attempt has the new key
 	}
-	if res.gateway && (r.path == "/v1/status" || r.path == "/v1/cluster") {
-		api.servers.addRoutes(server, res.body)
+	api.noteResponse(server, r, res)
+	if r.path == "/v1/status" || r.path == "/v1/cluster" {
+		api.servers.noteNamed(server, res)
 	}
 	return outcome{response: res, verdict: definitive}
 }

@@ -23,18 +23,20 @@ type serverList struct {
 	onlyGiven bool     // discovery is off
 	onlyHTTPS bool     // every given server uses TLS
 	routes    sync.Map // from the address of a member to its route; see gateway.go
+	namedBy   sync.Map // from an address that a status or a list of members has named to the cluster that named it
 
 	mu sync.Mutex // guards the fields below
 	// split has, for each given server, the servers that it stands for: itself, or one for each IP
 	// address of its name.
 	split map[string][]string
-	// ranked holds the given servers and the discovered members, in the order in which to contact
-	// them. A server that fails moves to the end, so that a silent server does not delay every
-	// call.
-	ranked    []string
-	announced announcement
-	// discoveredAt is when the members were last requested, and discoveredFrom is the leader that
-	// received that request.
+	// ranked holds the given servers and the spares, in the order in which to contact them. A server
+	// that fails moves to the end, so that a silent server does not delay every call.
+	ranked     []string
+	members    string            // the latest list of members, in the format of membersHeader
+	spares     map[string]*spare // the members that are not given; see spares.go
+	servedLast string            // the server that has sent the latest success, unless it has failed since
+	// discoveredAt is when the members were last announced or requested, and discoveredFrom is the
+	// server that was involved.
 	discoveredAt   time.Time
 	discoveredFrom string
 	// leader is the base URL of the server that last responded as the leader, or that another
@@ -122,23 +124,23 @@ func (s *serverList) expand(given string) []string {
 // machine.
 func (s *serverList) isSingle() bool { return len(s.given) == 1 && len(s.expand(s.given[0])) == 1 }
 
-// order returns the servers in the order in which to contact them, with the leader first.
+// order returns the servers in use, in the order in which to contact them, with the leader first.
 func (s *serverList) order() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.leader == "" {
-		return slices.Clone(s.ranked)
+	order := make([]string, 0, len(s.ranked)+1)
+	if s.leader != "" {
+		order = append(order, s.leader)
 	}
-	order := append(make([]string, 0, len(s.ranked)+1), s.leader)
 	for _, server := range s.ranked {
-		if server != s.leader {
+		if server != s.leader && s.usesLocked(server) {
 			order = append(order, server)
 		}
 	}
 	return order
 }
 
-// all returns the given servers, followed by the discovered servers.
+// all returns the given servers, followed by the spares in use.
 func (s *serverList) all() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,11 +149,21 @@ func (s *serverList) all() []string {
 		all = append(all, s.split[given]...)
 	}
 	for _, server := range s.ranked {
-		if !slices.Contains(all, server) {
+		if !slices.Contains(all, server) && s.usesLocked(server) {
 			all = append(all, server)
 		}
 	}
 	return all
+}
+
+// known returns all servers, including the spares that are not in use.
+func (s *serverList) known() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.leader == "" || slices.Contains(s.ranked, s.leader) {
+		return slices.Clone(s.ranked)
+	}
+	return append([]string{s.leader}, s.ranked...)
 }
 
 func (s *serverList) currentLeader() string {
@@ -207,8 +219,15 @@ func (s *serverList) respondedWithin(d time.Duration) bool {
 func (s *serverList) failed(server string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.failedLocked(server)
+}
+
+func (s *serverList) failedLocked(server string) {
 	if s.leader == server {
 		s.leader = ""
+	}
+	if s.servedLast == server {
+		s.servedLast = ""
 	}
 	if i := slices.Index(s.ranked, server); i >= 0 {
 		s.ranked = append(slices.Delete(s.ranked, i, i+1), server)
@@ -220,7 +239,7 @@ func (s *serverList) failed(server string) {
 func (s *serverList) forgetLeader() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.leader, s.discoveredFrom = "", ""
+	s.leader, s.servedLast, s.discoveredFrom = "", "", ""
 }
 
 // A server is identified by its base URL, which has no trailing slash. If a given name has several

@@ -39,10 +39,13 @@ func TestClient_LearnsMembers(t *testing.T) {
 			case !slices.ContainsFunc(members, func(m wire.Member) bool { return m.Address == r.URL.Host }):
 				return refuse(r)
 			case r.URL.Path == "/v1/cluster":
-				return reply(wire.Cluster{Members: members})
+				return reply(wire.Cluster{Leader: &members[0].Node, Members: members})
+			case r.URL.Path == "/livez":
+				return reply(wire.Live{Live: true})
 			}
 			return g.RoundTrip(r)
 		}
+		node = inCluster("c1", node)
 		setMembers("a:1", "b:2")
 		c := clientOf(t, map[string]endpoint{"a:1": node, "b:2": node, "c:3": node}, "a:1")
 		defer c.Close()
@@ -83,12 +86,16 @@ func TestClient_Observe_LearnsMembers(t *testing.T) {
 			case r.URL.Host == "a:1" && replaced():
 				return refuse(r)
 			case r.URL.Path == "/v1/cluster":
-				return reply(wire.Cluster{Members: []wire.Member{{Node: wire.Node{Address: "a:1"}}, {Node: wire.Node{Address: "b:2"}}}})
+				leader := wire.Node{Address: "a:1"}
+				return reply(wire.Cluster{Leader: &leader, Members: []wire.Member{{Node: leader}, {Node: wire.Node{Address: "b:2"}}}})
+			case r.URL.Path == "/livez":
+				return reply(wire.Live{Live: true})
 			case r.URL.Path == "/v1/events":
 				return events()(r)
 			}
 			return g.RoundTrip(r)
 		}
+		node = inCluster("c1", node)
 		c := clientOf(t, map[string]endpoint{"a:1": node, "b:2": node}, "a:1")
 		defer c.Close()
 		if _, err := c.Acquire(t.Context(), "x", AcquireOptions{}); err != nil {

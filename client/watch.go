@@ -122,8 +122,12 @@ func (w *watch) follow(ctx context.Context) error {
 		case ctx.Err() != nil:
 			cause := context.Cause(ctx)
 			return &Error{Problem: wire.Problem{Code: codeCancelled, Detail: cause.Error()}, Cause: cause}
-		case v == definitive, otherServices == len(servers):
+		case v == definitive, otherServices == len(servers) && !w.api.awaitSpare(ctx, servers):
 			return err
+		}
+		if s.wasOpen {
+			w.api.servers.stopUsing(s.server)
+			w.api.probeSpares(true)
 		}
 		if s.lasted > 0 {
 			w.lost = err
@@ -145,7 +149,7 @@ func (w *watch) follow(ctx context.Context) error {
 		if err.isOverloaded() {
 			sleep(ctx, overloadPause(err))
 		}
-		if failures++; failures%len(servers) != 0 {
+		if failures++; failures%len(servers) != 0 || compacted != nil && w.api.awaitSpare(ctx, servers) {
 			continue
 		}
 		if e := w.roundFailed(&failed, compacted, err, time.Since(lastAlive)); e != nil {

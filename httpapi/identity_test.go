@@ -86,7 +86,7 @@ func TestMembersHeader_NeedsAKeyAndACurrentNode(t *testing.T) {
 		check := func(path, key, want string) {
 			t.Helper()
 			time.Sleep(time.Second)
-			if got := doWithHeaders(s, "GET", path, "", "X-Leasehold-Key", key).Header().Get(membersHeader); got != want {
+			if got := doWithHeaders(s, "GET", "http://h1:1"+path, "", "X-Leasehold-Key", key).Header().Get(membersHeader); got != want {
 				t.Errorf("GET %s announces the members %q, want %q", path, got, want)
 			}
 		}
@@ -104,4 +104,31 @@ func TestMembersHeader_NeedsAKeyAndACurrentNode(t *testing.T) {
 		backend.members.Leader.ID = ""
 		check("/v1/leases", key, "")
 	})
+}
+
+func TestMembersHeader_NeedsTheNodesOwnPort(t *testing.T) {
+	for _, tc := range []struct {
+		scheme, address, host string
+		want                  bool
+	}{
+		{"http", "n1:8001", "n1:8001", true},
+		{"http", "127.0.0.1:8001", "localhost:8001", true},
+		{"http", "n1:8001", "[::1]:8001", true},
+		{"http", "n1:80", "n1", true},
+		{"https", "n1:443", "[::1]", true},
+		{"http", "n1:8001", "n1:18001", false},
+		{"http", "n1:8001", "proxy", false},
+		{"https", "n1:80", "proxy", false},
+	} {
+		backend := &fakeBackend{}
+		backend.members.Leader.ID = "n1"
+		backend.members.Members = []cluster.MemberStatus{{Member: cluster.Member{Peer: cluster.Peer{Address: tc.address}}}}
+		s := newServer(t, backend)
+		s.scheme, s.address = tc.scheme, func() string { return tc.address }
+		header := make(http.Header)
+		s.announceMembers(header, &http.Request{Host: tc.host})
+		if got := header.Get(membersHeader) != ""; got != tc.want {
+			t.Errorf("the node %s://%s announces the members to Host %s: %v, want %v", tc.scheme, tc.address, tc.host, got, tc.want)
+		}
+	}
 }

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bytes"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +29,13 @@ const announcementLifetime = 100 * time.Millisecond
 
 // announceMembers sets membersHeader, unless this node may be outdated: it knows no leader, or it is still
 // catching up to its own admission. A client would forget current members because of such a list.
-func (s *Server) announceMembers(h http.Header) {
+//
+// A request for another port than the node's own has come through a proxy, which its client must not bypass.
+// The host name proves nothing, because a node may have several names, such as localhost.
+func (s *Server) announceMembers(h http.Header, r *http.Request) {
+	if s.portOf(r.Host) != s.portOf(s.address()) {
+		return
+	}
 	a := s.announcement.Load()
 	if a == nil || time.Now().After(a.expires) {
 		m := s.backend.Members()
@@ -43,6 +50,17 @@ func (s *Server) announceMembers(h http.Header) {
 		s.announcement.Store(a)
 	}
 	h[membersHeader] = a.value
+}
+
+// portOf returns the port of a host:port. A Host header may omit the default port of the scheme.
+func (s *Server) portOf(address string) string {
+	switch port := (&url.URL{Host: address}).Port(); {
+	case port != "":
+		return port
+	case s.scheme == "https":
+		return "443"
+	}
+	return "80"
 }
 
 func (s *Server) cluster(*call) (response, error) {

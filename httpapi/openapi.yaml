@@ -1030,7 +1030,8 @@ components:
     Members:
       description: >-
         The addresses of the members, as `host:port,host:port`. Absent at a public endpoint, if the API key is
-        refused, and while the node knows no leader or is not in the list.
+        refused, and while the node knows no leader or is not in the list. Also absent if `Host` names another
+        port than the node's address, as it does behind a proxy.
       schema: {type: string}
     Term:
       required: true

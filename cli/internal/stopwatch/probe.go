@@ -31,8 +31,12 @@ type response struct {
 // is rejected only after a majority has stored it and the leader has applied it. It leaves no lease
 // behind, however the measurement ends.
 type probe struct {
-	url    string // of the renew route
-	key    string
+	url     string // the node's base URL
+	cluster string // the ID of the cluster that is measured
+	key     string
+	// isMember is set while the node's latest response came from a member. Only then is the key sent.
+	isMember bool
+
 	client *http.Client
 	served chan<- response
 	latest *atomic.Pointer[response] // the latest response to any probe; nil before the first
@@ -50,6 +54,8 @@ const (
 	// gain nothing, because a paused node finds the request when it resumes.
 	probeTimeout = 3 * time.Second
 )
+
+const clusterHeader = "X-Leasehold-Cluster"
 
 // memberURLs returns the base URL of each member, by node ID. If the server is a gateway, the URLs lead
 // through it, because the members' own addresses may be unreachable or belong to another cluster.
@@ -71,14 +77,14 @@ func memberURLs(ctx context.Context, cfg client.Config, server string, members [
 	return urls, nil
 }
 
-func newProbe(cfg client.Config, baseURL string, served chan<- response, latest *atomic.Pointer[response]) *probe {
+func newProbe(cfg client.Config, baseURL, cluster string, served chan<- response, latest *atomic.Pointer[response]) *probe {
 	// The probe has its own connections, and uses no proxy.
 	transport := &http.Transport{
 		TLSClientConfig: cfg.TLS.Clone(), DialContext: (&net.Dialer{Timeout: probeTimeout}).DialContext,
 		TLSHandshakeTimeout: probeTimeout, ResponseHeaderTimeout: probeTimeout,
 	}
 	return &probe{
-		url: baseURL + "/v1/renew", key: cfg.Key, served: served, latest: latest,
+		url: baseURL, cluster: cluster, key: cfg.Key, served: served, latest: latest,
 		crash: newCrashDetector(baseURL, cfg.Key, transport),
 		client: &http.Client{
 			Timeout: probeTimeout, Transport: transport,
@@ -100,7 +106,6 @@ func (p *probe) run(ctx context.Context) {
 		anotherServes := latest != nil && latest != own && time.Since(latest.at) < 2*probeEvery
 		if !anotherServes || time.Since(sent) >= standbyEvery {
 			sent = time.Now()
-			p.crash.watch(ctx)
 			if s, ok := p.send(ctx); ok {
 				own = &s
 				p.latest.Store(own)
@@ -122,13 +127,32 @@ func (p *probe) run(ctx context.Context) {
 // the members, so no grant has this token.
 var neverGranted = wire.RenewRequest{Name: "stopwatch", Holder: "stopwatch", Token: 1}
 
+// mayUseKey reports whether the API key may be sent to the node. As for a client's spare, the address must
+// first respond as a member to a request without the key, at the start and after every failure.
+func (p *probe) mayUseKey(ctx context.Context) bool {
+	if p.key == "" || p.isMember {
+		return true
+	}
+	resp, err := sendWithKey(ctx, p.client, "", http.MethodGet, p.url+"/livez", nil)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	return resp.StatusCode == http.StatusOK && resp.Header.Get(clusterHeader) == p.cluster
+}
+
 func (p *probe) send(ctx context.Context) (response, bool) {
+	if !p.mayUseKey(ctx) {
+		return response{}, false
+	}
+	p.crash.watch(ctx)
 	body, err := json.Marshal(neverGranted)
 	if err != nil {
 		return response{}, false
 	}
 	sent := time.Now()
-	resp, err := sendWithKey(ctx, p.client, p.key, http.MethodPost, p.url, body)
+	resp, err := sendWithKey(ctx, p.client, p.key, http.MethodPost, p.url+"/v1/renew", body)
+	p.isMember = err == nil && resp.Header.Get(clusterHeader) == p.cluster
 	if err != nil {
 		return response{}, false
 	}

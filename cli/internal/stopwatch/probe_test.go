@@ -44,7 +44,7 @@ func TestProbe_MeasuresShortOutageWithinFourMilliseconds(t *testing.T) {
 			var latest atomic.Pointer[response]
 			var probes sync.WaitGroup
 			for _, node := range []*scheduledLeader{old, next} {
-				p := newProbe(client.Config{}, "http://node", served, &latest)
+				p := newProbe(client.Config{}, "http://node", "c1", served, &latest)
 				p.client.Transport, p.crash.client.Transport = node, &scheduledLeader{}
 				probes.Go(func() { p.run(ctx) })
 			}
@@ -85,6 +85,41 @@ func TestMemberURLs_LeadThroughAGateway(t *testing.T) {
 		members := []wire.Member{{Node: wire.Node{ID: "n2", Address: "n2.internal:8001"}}}
 		if urls, err := memberURLs(t.Context(), client.Config{}, server.URL, members); err != nil || urls["n2"] != want {
 			t.Errorf("got the URLs %v (%v), want %s", urls, err, want)
+		}
+	}
+}
+
+// takenOver is the address of a member of the cluster c1, until a stranger takes it.
+type takenOver struct {
+	isStranger bool
+	keys       int // number of requests with the API key
+}
+
+func (n *takenOver) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Header.Get(wire.KeyHeader) != "" {
+		n.keys++
+	}
+	resp := &http.Response{StatusCode: http.StatusOK, Header: make(http.Header), Body: http.NoBody}
+	if !n.isStranger {
+		resp.Header.Set(clusterHeader, "c1")
+	}
+	return resp, nil
+}
+
+func TestProbe_SendsTheKeyOnlyUntilTheFirstFailure(t *testing.T) {
+	node := new(takenOver)
+	p := newProbe(client.Config{Key: "secret"}, "http://node", "c1", nil, nil)
+	p.client.Transport, p.crash.client.Transport = node, &scheduledLeader{}
+	for i, step := range []struct {
+		isStranger bool
+		want       int
+	}{{true, 0}, {false, 3}, {true, 1}, {false, 3}} {
+		node.isStranger, node.keys = step.isStranger, 0
+		for range 3 {
+			p.send(t.Context())
+		}
+		if node.keys != step.want {
+			t.Errorf("step %d: %d of 3 requests carried the key, want %d", i, node.keys, step.want)
 		}
 	}
 }

@@ -29,6 +29,7 @@ type Config struct {
 // Stopwatch measures the gaps in the service of a cluster.
 type Stopwatch struct {
 	config  Config
+	cluster string // its ID
 	members []wire.Member
 	urls    map[string]string // the base URL of each member, by node ID
 	// crashed reports whether a node has crashed since a time at which it was alive.
@@ -55,7 +56,7 @@ func New(ctx context.Context, api *client.API, cfg Config) (*Stopwatch, error) {
 		return nil, err
 	}
 	urls, err := memberURLs(ctx, cfg.Client, leader, known.Members)
-	return &Stopwatch{config: cfg, members: known.Members, urls: urls}, err
+	return &Stopwatch{config: cfg, cluster: known.ClusterID, members: known.Members, urls: urls}, err
 }
 
 // Started reports whether any node has served a request, and so whether there is a Summary.
@@ -73,7 +74,7 @@ func (w *Stopwatch) Run(ctx context.Context) error {
 	var latest atomic.Pointer[response]
 	detectors := map[string]*crashDetector{}
 	for id, baseURL := range w.urls {
-		p := newProbe(w.config.Client, baseURL, served, &latest)
+		p := newProbe(w.config.Client, baseURL, w.cluster, served, &latest)
 		detectors[id] = p.crash
 		probes.Go(func() { p.run(probing) })
 	}

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from fake import World, on_fake_clock, problem, silence
+from fake import World, on_fake_clock, silence
 
 from leasehold import FOREVER
 
@@ -46,42 +46,6 @@ async def test_failover_causes_no_request_for_the_members(world: World) -> None:
     for world.leader in "abcabc":
         await asyncio.sleep(4)
     assert not world.sent("/v1/cluster") + world.sent("/livez")
-
-
-@on_fake_clock
-async def test_unreachable_and_foreign_members_get_only_rare_probes(world: World) -> None:
-    connect(world, "a:1")
-    world.members, world.frozen, world.identity["c"] = "abc", {"b"}, ("c2", "c2")
-    await world.acquire()
-    await asyncio.sleep(60)
-    assert world.session.cluster.servers() == ["http://a:1"]
-    paths = [sent.path for sent in world.requests if sent.node != "a"]
-    assert set(paths) == {"/livez"}
-    assert len(paths) <= 12
-
-
-@on_fake_clock
-async def test_member_that_requires_tls_is_not_used_without_it(world: World) -> None:
-    connect(world, "a:1")
-    world.handlers["/livez"] = lambda _: asyncio.sleep(0, problem(400, "tls_required"))
-    await world.acquire()
-    await asyncio.sleep(10)
-    assert world.sent("/livez")
-    assert world.session.cluster.servers() == ["http://a:1"]
-
-
-@pytest.mark.parametrize("gateway", [True, False])
-@on_fake_clock
-async def test_client_stays_with_its_gateway_or_load_balancer(world: World, gateway: bool) -> None:
-    connect(world, "a:1")
-    world.members = "b"
-    await world.acquire()
-    if gateway:  # even if the members change
-        world.members = "bc"
-        mark = {"X-Leasehold-Gateway": "true"}
-        world.handlers["/v1/renew-many"] = lambda sent: asyncio.sleep(0, (*world.normal(sent), mark))
-    await asyncio.sleep(10)
-    assert set(world.dials) == {"a"}
 
 
 @on_fake_clock

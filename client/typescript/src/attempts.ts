@@ -13,6 +13,7 @@
 import type { Call } from "./call.js";
 import type { Finder, Leader } from "./finder.js";
 import { addressOf } from "./resolver.js";
+import { refusalOf } from "./response.js";
 import { now, Scope } from "./time.js";
 import { Failure } from "./transport.js";
 
@@ -34,23 +35,30 @@ export async function pursue<T>(
   failed: Set<string>,
 ): Promise<T> {
   using scope = new Scope([call.signal], call.until);
+  const { members } = finder;
   const open = new Map<string, Promise<void>>();
   const outcome: { result?: { value: T }; refusal?: unknown; failure?: unknown } = {};
   /** The leader that a probe had named when each server got its copy. */
   const copiedFor = new Map<string, string>();
   let pausedUntil = 0;
 
-  function send(server: string, hop?: "redirected"): void {
+  /** `from` is the server that has redirected the request, if any. */
+  function send(server: string, from?: string): void {
     if (scope.signal.aborted || open.has(addressOf(server))) return;
-    open.set(addressOf(server), visit(server, hop));
+    open.set(addressOf(server), visit(server, from));
   }
 
-  async function visit(server: string, hop?: "redirected"): Promise<void> {
+  async function visit(server: string, from?: string): Promise<void> {
     try {
       const value = await attempt(server, scope.signal, (response) => expect(server, response));
       outcome.result ??= { value };
     } catch (error) {
-      if (error instanceof Failure) return fail(server, error, hop);
+      if (error instanceof Failure) return fail(server, error, from);
+      // Only a listed server can end the call with 401, because it may be a proxy that adds the key.
+      const isListed = members.isListed(server) || members.isListed(from ?? "");
+      if (refusalOf(error)?.status === 401 && !isListed) {
+        return fail(server, new Failure(server, "the node has refused the API key", false), from);
+      }
       outcome.refusal ??= error;
       if (call.renewal?.isFinal) return void failed.add(server);
     } finally {
@@ -60,8 +68,9 @@ export async function pursue<T>(
     scope.abort();
   }
 
-  function fail(server: string, failure: Failure, hop?: "redirected"): void {
+  function fail(server: string, failure: Failure, from?: string): void {
     const { redirect, pauseMs, isForeign } = failure.advice;
+    if (from) failure.message = `${from} redirected to ${failure.message}`;
     outcome.failure = failure;
     failed.add(server);
     if (failure.mayHaveArrived && call.mayHaveArrived !== true) {
@@ -74,7 +83,8 @@ export async function pursue<T>(
       pausedUntil = now() + pauseMs;
       finder.prefer(server);
     } else finder.avoid(server);
-    if (redirect && !hop) send(redirect, "redirected");
+    if (redirect && !from) send(redirect, server);
+    else if (!pauseMs) void members.probeSpares();
   }
 
   async function expect<R>(server: string, response: Promise<R>): Promise<R> {
@@ -92,7 +102,10 @@ export async function pursue<T>(
   }
 
   open.set(addressOf(first), visit(first));
-  if (call.renewal?.isFinal) for (const server of finder.order) send(server);
+  if (call.renewal?.isFinal) {
+    void members.probeSpares(); // for the next renewal
+    for (const server of finder.order) send(server);
+  }
   while (open.size > 0) await Promise.all(open.values());
   if (outcome.result) return outcome.result.value;
   const error: unknown = outcome.refusal ?? outcome.failure;

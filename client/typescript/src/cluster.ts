@@ -82,7 +82,7 @@ export class Cluster {
       const failed = new Set<string>();
       for (const server of this.finder.order) {
         if (ended() || this.pin.needsVote) break;
-        if (failed.has(server)) continue;
+        if (failed.has(server) || !this.finder.members.uses(server)) continue;
         const begun = now();
         try {
           return await pursue(this.finder, call, attempt, server, failed);
@@ -136,7 +136,7 @@ export class Cluster {
   ): Promise<{ response: HttpResponse; identity: Identity }> {
     const wasSettled = this.pin.identity !== undefined;
     const headers = { ...request.headers, ...this.pin.headers };
-    const response = await this.transport.send(server, { ...request, headers }, signal);
+    const response = await this.pin.send(server, { ...request, headers }, signal);
     const { status } = response;
     const identity = await this.pin.check(server, response, signal);
     this.finder.members.learn(server, response);

@@ -4,11 +4,11 @@
 // The late attempts of a client share the probes, which continue after an attempt has ended. An
 // answer may be out of date or wrong. It is only a hint: the response to the request is checked.
 
-import type { Members } from "./members.js";
+import { type Members, SPARE_PAUSE_MS } from "./members.js";
 import { identityOf, type Pin } from "./pin.js";
-import { addressOf, type Resolver } from "./resolver.js";
+import { addressOf } from "./resolver.js";
 import { fields, text } from "./response.js";
-import { now, sleep } from "./time.js";
+import { now, sleep, waitFor } from "./time.js";
 import type { Transport } from "./transport.js";
 
 /** The least time between two probes of a client, and the most between two probes for a call. */
@@ -31,29 +31,44 @@ export class Finder {
 
   constructor(
     private readonly transport: Transport,
-    private readonly resolver: Resolver,
     readonly pin: Pin,
     readonly members: Members,
   ) {}
 
-  /** The order in which to try the servers. It may include nodes that are not listed. */
+  /** The servers in use, in the order in which to try them. */
   get order(): string[] {
-    return [...new Set([...this.#order, ...this.resolver.servers, ...this.members.reachable])];
+    return this.#ranked.filter((server) => this.members.uses(server));
+  }
+
+  get #ranked(): string[] {
+    const { known } = this.members;
+    return [...new Set([...this.#order.filter((server) => known.includes(server)), ...known])];
   }
 
   /** Moves a server to the end of the order. */
   avoid(server: string): void {
-    const { order } = this;
-    if (order.includes(server)) this.#order = [...order.filter((each) => each !== server), server];
+    if (this.members.servedLast === server) this.members.servedLast = "";
+    this.#order = [...this.#ranked.filter((each) => each !== server), server];
   }
 
+  /** Moves a server that has served a request to the front of the order. */
   prefer(server: string): void {
+    this.members.served(server);
     if (this.#order[0] === server) return;
-    const listed = [...this.resolver.servers, ...this.members.reachable];
-    this.#order = [
-      server,
-      ...this.order.filter((each) => each !== server && listed.includes(each)),
-    ];
+    this.#order = [server, ...this.#ranked.filter((each) => each !== server)];
+  }
+
+  /** Asks one server after the other for the members. If one fails, the spares are asked too. */
+  async askForMembers(signal: AbortSignal): Promise<void> {
+    const tried = new Set<string>();
+    const next = () => this.order.find((each) => !tried.has(each));
+    for (let server; (server = next()) && !signal.aborted; tried.add(server)) {
+      const response = await this.pin.probe(server, "/v1/cluster").catch(() => undefined);
+      if (response && this.members.learn(server, response)) return this.members.served(server);
+      if (response && this.pin.memberAt.has(server)) continue;
+      this.avoid(server);
+      await waitFor(this.members.probeSpares(), signal, now() + SPARE_PAUSE_MS);
+    }
   }
 
   /** Reports who leads, again and again, from `lateMs` on. It rejects when the signal aborts. */
@@ -69,6 +84,7 @@ export class Finder {
     try {
       for (;;) {
         this.#listeners.add(onAnswer);
+        void this.members.probeSpares();
         this.#probe(server).catch(() => undefined);
         await sleep(Math.min(Math.max((now() - begun) / 4, MIN_PAUSE_MS), MAX_PAUSE_MS), signal);
       }
@@ -86,7 +102,7 @@ export class Finder {
     const leader = await this.#askWhoLeads(server);
     if (!leader) return;
     // A leader that is not listed may be unreachable, whereas this server has just responded.
-    const reachable = this.resolver.servers.includes(leader.server) ? leader.server : server;
+    const reachable = this.members.isListed(leader.server) ? leader.server : server;
     for (const listener of this.#listeners) listener(leader, reachable);
     this.#listeners.clear();
   }
@@ -99,9 +115,7 @@ export class Finder {
     // If the status is withheld, for example by a proxy, the request itself finds the leader.
     if (role === "leader" || role === undefined) return { server, address };
     if (!address) return undefined;
-    // An address that has never responded may be unreachable, as behind a load balancer. The
-    // request then goes to the listed server, which serves it or redirects it.
-    const known = [...this.order, ...this.transport.responders];
-    return { server: known.find((each) => addressOf(each) === address) ?? server, address };
+    // If the leader is not in use, the request goes to this server, which serves or redirects it.
+    return { server: this.order.find((each) => addressOf(each) === address) ?? server, address };
   }
 }

@@ -1,72 +1,89 @@
-// Learns the members from the headers of responses, because all of them may be replaced while a
-// client runs. The rules are in docs/use/write-a-client.md#find-the-leader.
+// Decides which servers a client uses. docs/use/write-a-client.md states the rule.
+//
+// An address that is not listed is a spare: a member that a node has announced, or the target of an
+// earlier redirect. It may be unreachable from here, require TLS, or belong to a stranger by now. So
+// it gets only probes without the key, and only while a server fails or is late. It is in use from a
+// successful probe until it fails, refuses the key, or is left idle. The races:
+//
+//   - A spare fails after a call has obtained the order. The call checks each server when it is due.
+//   - A member leaves during its probe. The result is ignored, because the address is not a spare.
+//   - A response arrives just after a failure. The spare is in use until its next request fails.
+//   - A list of members is outdated. The next list corrects it.
 
-import { identityOf, type Pin } from "./pin.js";
+import type { Pin } from "./pin.js";
 import { addressOf, type Resolver } from "./resolver.js";
-import { Scope, sleep } from "./time.js";
+import { now } from "./time.js";
 import type { HttpResponse } from "./transport.js";
 
-/** The longest time between two probes of an unreachable member. */
-const MAX_PAUSE_MS = 60_000;
+/** The time between two probes of a spare. */
+export const SPARE_PAUSE_MS = 1000;
+/** How long an idle spare stays in use, so that a probe does not count in the next outage. */
+const SPARE_LIFETIME_MS = 2000;
+const MAX_SPARES = 16;
 
 export class Members {
-  /** The members that are not listed, and have responded at their own addresses. */
-  readonly reachable = new Set<string>();
   /** The latest list of members, or "" if no node has sent one. */
   announced = "";
-  /** Each scope ends when its member leaves. */
-  readonly #unlisted = new Map<string, Scope>();
+  /** The server that has served last, unless it has failed since. It is never idle. */
+  servedLast = "";
+  /** The time of the latest probe of each spare. */
+  #spares = new Map<string, number>();
 
   constructor(
     private readonly resolver: Resolver,
     private readonly pin: Pin,
-    private readonly closing: AbortSignal,
   ) {}
+
+  /** The listed servers and all spares. */
+  get known(): string[] {
+    return [...this.resolver.servers, ...this.#spares.keys()];
+  }
+
+  isListed(server: string): boolean {
+    return this.resolver.servers.includes(server);
+  }
+
+  /** Reports whether a server may receive requests with the key. */
+  uses(server: string): boolean {
+    if (this.isListed(server)) return true;
+    const heardAt = this.pin.memberAt.get(server);
+    if (heardAt === undefined || !this.#spares.has(server)) return false;
+    return server === this.servedLast || now() - heardAt < SPARE_LIFETIME_MS;
+  }
+
+  /** Records that a server has served a request. It may be known only from a redirect. */
+  served(server: string): void {
+    this.servedLast = server;
+    if (this.#spares.has(server) || this.isListed(server)) return;
+    this.#spares = new Map([...this.#spares.set(server, -Infinity)].slice(-MAX_SPARES));
+  }
+
+  /** Starts the probes that are due. The result resolves when they have ended. */
+  probeSpares(): Promise<unknown> {
+    const probes = [];
+    for (const [server, probedAt] of this.#spares) {
+      const heardAt = this.pin.memberAt.get(server) ?? -Infinity;
+      if (now() - Math.max(probedAt, heardAt) < SPARE_PAUSE_MS) continue;
+      this.#spares.set(server, now());
+      probes.push(this.pin.probe(server));
+    }
+    return Promise.allSettled(probes);
+  }
 
   /** Takes the members from a response, and reports whether it has named them. */
   learn(source: string, response: HttpResponse): boolean {
     const announced = response.header("x-leasehold-members");
-    if (!announced || response.header("x-leasehold-gateway") || !this.#isOwn(response))
+    if (!announced || response.header("x-leasehold-gateway") || !this.pin.isOwn(response))
       return false;
     if (announced === this.announced) return true;
     const { protocol } = new URL(source);
-    const members = announced
+    const listed = this.resolver.servers.map(addressOf);
+    const spares = announced
       .split(",")
-      .flatMap((each) => URL.parse(`${protocol}//${each}`)?.origin ?? []);
-    // Behind a load balancer, the listed servers are enough until the members change.
-    const isDirect = members.includes(source) && this.resolver.servers.includes(source);
-    if (this.announced || isDirect) this.#replace(members);
+      .flatMap((each) => URL.parse(`${protocol}//${each}`)?.origin ?? [])
+      .filter((server) => !listed.includes(addressOf(server)));
+    this.#spares = new Map(spares.map((each) => [each, this.#spares.get(each) ?? -Infinity]));
     this.announced = announced;
     return true;
-  }
-
-  #isOwn(response: HttpResponse): boolean {
-    return !!this.pin.identity && identityOf(response)?.life === this.pin.identity.life;
-  }
-
-  #replace(members: string[]): void {
-    for (const [server, scope] of this.#unlisted) {
-      if (members.includes(server)) continue;
-      scope[Symbol.dispose]();
-      this.#unlisted.delete(server);
-      this.reachable.delete(server);
-    }
-    const listed = this.resolver.servers.map(addressOf);
-    for (const server of members) {
-      if (this.#unlisted.has(server) || listed.includes(addressOf(server))) continue;
-      const scope = new Scope([this.closing]);
-      this.#unlisted.set(server, scope);
-      this.#addWhenReachable(server, scope.signal).catch(() => undefined);
-    }
-  }
-
-  /** Behind a load balancer, the address may be unreachable or belong to a stranger. */
-  async #addWhenReachable(server: string, signal: AbortSignal): Promise<void> {
-    for (let pause = 500 + 1000 * Math.random(); !this.reachable.has(server); pause *= 2) {
-      await sleep(Math.min(pause, MAX_PAUSE_MS), signal);
-      const response = await this.pin.probe(server).catch(() => undefined);
-      if (response?.status !== 200) continue; // tls_required also names the cluster
-      if (this.#isOwn(response) && !signal.aborted) this.reachable.add(server);
-    }
   }
 }

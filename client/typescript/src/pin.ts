@@ -11,7 +11,7 @@
 import { addressOf, type Resolver } from "./resolver.js";
 import { readJson, redirectOf } from "./response.js";
 import { now, onAbort, Scope, waitFor } from "./time.js";
-import { Failure, type HttpResponse, type Transport } from "./transport.js";
+import { Failure, type HttpRequest, type HttpResponse, type Transport } from "./transport.js";
 
 export const PROBE_TIMEOUT_MS = 2000;
 /** How long a vote waits for the first lookups of the listed names. */
@@ -55,6 +55,8 @@ export class Pin {
   identity: Identity | undefined;
   /** Why the latest vote was not decided. */
   problem = "no server has responded";
+  /** When each server last responded as a member, unless it has failed since; see members.ts. */
+  readonly memberAt = new Map<string, number>();
   #hasVoted = false;
   #vote: Promise<void> | undefined;
   readonly #probes = new Map<string, Promise<Probed>>();
@@ -86,6 +88,25 @@ export class Pin {
 
   isForeign(identity: Identity | undefined): boolean {
     return !!identity && !!this.identity && identity.cluster !== this.identity.cluster;
+  }
+
+  /** Reports whether a response comes from the cluster and the life in use. */
+  isOwn(response: HttpResponse): boolean {
+    const identity = identityOf(response);
+    return !!identity && !this.isForeign(identity) && identity.life === this.identity?.life;
+  }
+
+  /** Is like `Transport.send`, and records the result in `memberAt`. */
+  async send(server: string, request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    const response = await this.transport.send(server, request, signal).catch((error: unknown) => {
+      if (!signal.aborted) this.memberAt.delete(server);
+      throw error;
+    });
+    // A refusal of a probe, such as tls_required, also names the cluster.
+    const isRefused = request.path === "/livez" ? response.status !== 200 : response.status === 401;
+    if (this.isOwn(response) && !isRefused) this.memberAt.set(server, now());
+    else this.memberAt.delete(server);
+    return response;
   }
 
   /** Returns the identity of a response that may be used, and otherwise rejects with a Failure. */
@@ -123,7 +144,7 @@ export class Pin {
       using scope = new Scope([this.stopped], begun + PROBE_TIMEOUT_MS);
       onAbort(scope.signal, () => this.transport.closeIdleIfSilent(server, begun));
       const headers = this.#hasVoted ? {} : this.headers;
-      const response = await this.transport.send(server, { path, headers }, scope.signal);
+      const response = await this.send(server, { path, headers }, scope.signal);
       return { ...response, json: await readJson(server, response) };
     };
     const probe = this.#probes.get(key) ?? send().finally(() => this.#probes.delete(key));

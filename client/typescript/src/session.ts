@@ -50,8 +50,8 @@ export class Session {
     const pin = new Pin(this.#transport, resolver, this.stopped, () => {
       for (const lease of this.holdings.all()) lease.lose("restored", RESTORED);
     });
-    const members = new Members(resolver, pin, this.closing);
-    const finder = new Finder(this.#transport, resolver, pin, members);
+    const members = new Members(resolver, pin);
+    const finder = new Finder(this.#transport, pin, members);
     this.cluster = new Cluster(this.#transport, resolver, pin, finder);
     this.holder = config.holder;
     this.timeoutMs = config.timeoutMs;
@@ -93,17 +93,13 @@ export class Session {
   }
 
   async #pollMembers(): Promise<void> {
-    const { finder, pin } = this.cluster;
+    const { finder } = this.cluster;
     const untilDue = () => this.#transport.sentAt + MAX_QUIET_MS - now();
     this.#isPolling = true;
     for (;;) {
       await sleep(untilDue() > 0 ? untilDue() : MAX_QUIET_MS, this.closing);
       if (this.#tasks.size === 0 && this.holdings.all().length === 0) break;
-      if (untilDue() > 0 || !finder.members.announced) continue;
-      for (const server of finder.order) {
-        const response = await pin.probe(server, "/v1/cluster").catch(() => undefined);
-        if (response && finder.members.learn(server, response)) break;
-      }
+      if (untilDue() <= 0 && finder.members.announced) await finder.askForMembers(this.closing);
     }
     this.#isPolling = false;
   }

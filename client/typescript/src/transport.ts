@@ -72,11 +72,6 @@ export class Transport {
     this.#key = key;
   }
 
-  /** The servers that have ever responded. */
-  get responders(): Iterable<string> {
-    return this.#heardAt.keys();
-  }
-
   /**
    * Sends a request and resolves when the headers of the response have arrived. The signal closes
    * the connection, also while the body is being read. It rejects only with a Failure.

@@ -3,6 +3,7 @@
 
 import { ATTEMPT_TIMEOUT_MS, REPORT_INTERVAL_MS } from "./cluster.js";
 import { Compacted, Unavailable } from "./errors.js";
+import type { Members } from "./members.js";
 import { RESTORED } from "./pin.js";
 import { get } from "./read.js";
 import { count, type Fields, fields, parseJson, text } from "./response.js";
@@ -38,6 +39,7 @@ export async function* watch(
 ): AsyncGenerator<LeaseEvent, never> {
   const call = session.newEndlessCall(signal, `watch ${JSON.stringify(prefix)}`);
   call.anyNode = true;
+  const { finder, pin } = session.cluster;
   let reportAt = now() + REPORT_INTERVAL_MS;
   for (let round = 0; ; round++) {
     using connection = new Scope([signal]);
@@ -53,7 +55,7 @@ export async function* watch(
     }
 
     try {
-      for await (const entry of readEntries(stream, cursor)) {
+      for await (const entry of readEntries(stream, cursor, finder.members)) {
         [round, reportAt] = [0, now() + REPORT_INTERVAL_MS];
         for (const event of entry) session.holdings.sawEvent(event);
         for (const event of entry) {
@@ -67,7 +69,9 @@ export async function* watch(
       const reason = `${stream.server}: ${describe(error)}`;
       if (now() >= reportAt) call.onOutage?.(new Unavailable("unavailable", reason));
     }
-    session.cluster.finder.avoid(stream.server);
+    pin.memberAt.delete(stream.server);
+    finder.avoid(stream.server);
+    void finder.members.probeSpares();
     await sleep(backoff(round), signal);
   }
 }
@@ -145,7 +149,11 @@ async function openStream(
  * Yields the events of each complete entry, and an empty list for a heartbeat of a healthy node.
  * It advances the cursor, and throws when the stream is of no more use.
  */
-async function* readEntries(stream: Stream, cursor: Cursor): AsyncGenerator<LeaseEvent[], never> {
+async function* readEntries(
+  stream: Stream,
+  cursor: Cursor,
+  members: Members,
+): AsyncGenerator<LeaseEvent[], never> {
   const startTimer = () => at(now() + HEARTBEAT_TIMEOUT_MS, () => stream.scope.abort());
   let stopTimer = startTimer();
   let leaderSeenAt = now();
@@ -163,6 +171,7 @@ async function* readEntries(stream: Stream, cursor: Cursor): AsyncGenerator<Leas
         if (typeof frame.since !== "number") throw new Error("invalid heartbeat");
         if (entry.length === 0) cursor.index = Math.max(cursor.index ?? 0, count(frame.since));
         if (frame.leader) [leaderSeenAt, complete] = [now(), []];
+        else void members.probeSpares();
         if (now() - leaderSeenAt > LEADER_TIMEOUT_MS) throw new Error("the node has no leader");
       } else if (!index) {
         if (KINDS.includes(event)) throw new Error("invalid event");

@@ -50,19 +50,6 @@ test("neither a failover nor an idle client causes a request for the members", a
   assert.deepEqual([...world.of("cluster"), ...world.of("livez")], []);
 });
 
-test("unreachable, foreign and refusing members get only rare probes", async (t) => {
-  const world = new World(t, { servers: "a:1" });
-  world.members = "a:1,b:1,c:1,d:1";
-  const foreign = { headers: { "x-leasehold-cluster": "D" } };
-  world.rule = ({ host, at }) =>
-    at > 50_000 ? "refuse" : { b: "silence" as const, c: foreign, d: { status: 400 } }[host];
-  await world.settle(world.client.acquire("job"));
-  await world.advance(60_000);
-  const others = world.sent.filter(({ host }) => host !== "a").map(({ op }) => op);
-  assert.deepEqual(new Set(others), new Set(["livez"]));
-  assert.ok(others.length <= 18, `${others.length} probes were sent`);
-});
-
 test("a watch returns to its server if the other members have become unreachable", async (t) => {
   const world = new World(t, { servers: "a:1" });
   world.members = "a:1,b:1,c:1,d:1,e:1";
@@ -75,17 +62,3 @@ test("a watch returns to its server if the other members have become unreachable
   await world.advance(5000); // the first stream times out after 3 s
   assert.equal(world.of("events").filter(({ host }) => host === "a").length, 2);
 });
-
-for (const proxy of ["gateway", "load balancer"]) {
-  test(`a client stays with its ${proxy}`, async (t) => {
-    const world = new World(t, { servers: "a:1" });
-    world.members = "b:1";
-    await world.settle(world.client.acquire("job"));
-    if (proxy === "gateway") {
-      world.members = "b:1,c:1";
-      world.rule = (r) => ({ ...world.success(r), headers: { "x-leasehold-gateway": "true" } });
-    }
-    await world.advance(10_000);
-    assert.ok(world.sent.every(({ host }) => host === "a"));
-  });
-}

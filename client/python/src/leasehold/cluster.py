@@ -22,8 +22,9 @@ from urllib.parse import urljoin, urlsplit
 
 from .config import Config, parse_server
 from .errors import Failure, OutcomeUnknown, OutcomeUnknownAndUnavailable, Unavailable, field
-from .exchange import ATTEMPT_TIMEOUT, PROBE_TIMEOUT, STATUS, Link, Request, Response, Retry, Unserved
+from .exchange import ATTEMPT_TIMEOUT, LIVEZ, PROBE_TIMEOUT, STATUS, Link, Request, Response, Retry, Unserved
 from .holdings import Holdings
+from .servers import KEY_REFUSED, Servers
 from .tasks import Tasks, backoff, discard, first_of, now, timeout_at
 from .transport import URL, Transport
 
@@ -36,9 +37,6 @@ OVERLAP = 5.0  # how long a waiting request stays open after it was sent again
 UNREACHABLE_AFTER = 5.0  # of silence from a server that is not configured
 REPORT_INTERVAL = 5.0  # between two reports of trouble that continues
 MAX_CONCURRENT_CALLS = 32  # waits, watches and renewals do not count
-MAX_LEARNED = 16  # servers that are not configured
-MAX_MEMBER_PAUSE = 60.0  # between two probes of an unreachable member
-MAX_QUIET = 5.0  # the longest time without a request while the client holds a lease or watches
 
 
 @dataclass
@@ -77,81 +75,17 @@ class Cluster:
         self.warn = warn
         self.holdings = holdings
         self.link = Link(config, transport, tasks, holdings.saw_restore)
-        self.link.on_members = self._learn_members
+        self.servers = Servers(config.servers, self.link, tasks, lambda: bool(self.searches or holdings.grants))
         self.searches = 0  # number of running searches; a watch counts as a search
         self.named_leader = ""  # by the latest probe
         self.probe_answered = asyncio.Event()  # is set for an instant, which wakes all late calls
         self._probing: set[str] = set()
-        self._order = list(config.servers)  # the last known leader first, servers that have failed last
         self._turns = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
         self._release_turns = asyncio.Semaphore(MAX_CONCURRENT_CALLS)  # under overload, other calls keep their turns
         self._last_answer = 0.0  # when the cluster last responded to a call
         self._probe_number = itertools.count()
         self._next_probe_at = 0.0
         self._waiters: dict[str, list[Waiter]] = {}  # by server, in the order of their next lookups
-        self._announced = ""  # the latest list of members
-        self._members: dict[str, asyncio.Task[None]] = {}  # the probe of each member that is not configured
-        self._polling: asyncio.Task[None] | None = None
-
-    def servers(self) -> list[str]:
-        """Return the servers in the order in which to try them. Each address keeps its position while it exists."""
-        expand = self.link.resolver.expand
-        current = [server for known in self._order for server in expand(known.partition("#")[0])]
-        kept = [server for known in self._order for server in expand(known) if server in current]
-        self._order = list(dict.fromkeys(kept + current))
-        return sorted(self._order, key=lambda server: server in self.link.foreign)
-
-    def promote(self, server: str) -> None:
-        """Try a server first from now on."""
-        self._order = list(dict.fromkeys([server, *self._order]))
-        for forgotten in [other for other in self._order if not self.is_configured(other)][MAX_LEARNED:]:
-            self._order.remove(forgotten)
-
-    def demote(self, server: str) -> None:
-        """Try a server last from now on."""
-        self._order.sort(key=lambda other: other == server)
-
-    def _learn_members(self, source: str, announced: str) -> None:
-        self._polling = self._polling or self.tasks.spawn(self._poll_members())
-        previous, self._announced = self._announced, announced
-        if announced == previous:
-            return
-        scheme = urlsplit(source).scheme
-        members = {server for address in announced.split(",") if (server := parse_server(address, scheme))}
-        if not previous and source not in members.intersection(self.config.servers):
-            return  # the configured servers are enough until the members change
-        for former in self._members.keys() - members:
-            self._members.pop(former).cancel()
-            self._order = [server for server in self._order if server != former]
-        for server in members.difference(self._members, self.config.servers):
-            self._members[server] = self.tasks.spawn(self._add_when_reachable(server))
-
-    async def _add_when_reachable(self, server: str) -> None:
-        """Behind a load balancer, the address of a member may be unreachable or belong to a stranger."""
-        pause = random.uniform(0.5, 1.5)
-        while server not in self._order:
-            await asyncio.sleep(pause)
-            pause = min(2 * pause, MAX_MEMBER_PAUSE)
-            with suppress(Failure):
-                if await self.link.identify(server, PROBE_TIMEOUT, must_serve=True) == self.link.identity:
-                    self._order.append(server)
-
-    async def _poll_members(self) -> None:
-        while True:
-            sent_at = self.link.sent_at
-            await asyncio.sleep(sent_at + MAX_QUIET - now())
-            if self.link.sent_at > sent_at:
-                continue
-            if not (self.searches or self.holdings.grants):
-                break
-            for server in self.servers():
-                with suppress(Failure):
-                    if server not in self.link.foreign and await self.link.ask_for_members(server):
-                        break
-        self._polling = None
-
-    def is_configured(self, server: str) -> bool:
-        return server.partition("#")[0] in self.config.servers
 
     def is_current(self, response: Response) -> bool:
         """Report whether a response is from the pinned life, so that its tokens and log indexes are comparable."""
@@ -171,7 +105,7 @@ class Cluster:
 
     def probe(self, late: str) -> None:
         """Ask the next server other than the late one who leads, unless a call has just done that."""
-        others = [server for server in self.servers() if server != late and server not in self._probing]
+        others = [server for server in self.servers.in_use() if server != late and server not in self._probing]
         if others and now() >= self._next_probe_at:
             self._next_probe_at = now() + MIN_PROBE_PAUSE
             server = others[next(self._probe_number) % len(others)]
@@ -183,8 +117,8 @@ class Cluster:
             status = (await self._get(server, STATUS, PROBE_TIMEOUT)).body
             address = field(field(status, "leader", dict[str, str]()), "address", "")
             named = parse_server(f"{urlsplit(server).scheme}://{address}")
-            if named and not self.is_configured(named) and named not in self.link.heard_at:
-                named = server  # the address may be unreachable, and the server may be a load balancer
+            if named and not self.servers.is_configured(named) and named not in self.servers.in_use():
+                named = server  # the server redirects the request, or is a load balancer
             if leader := server if field(status, "role", "") == "leader" else named:
                 self.named_leader = leader
                 self.probe_answered.set()
@@ -238,7 +172,7 @@ class Cluster:
                     # A proxy may block lookups, and a gateway keeps a wait while its nodes are silent.
                     if not isinstance(error, Unserved) and server not in self.link.gateways:
                         raise
-                    response = await self._get(server, "/livez", limit)
+                    response = await self._get(server, LIVEZ, limit)
                 if response.status == 200 and isinstance(response.body, list):
                     queued = any(field(known, "state", "") == "queued" for known in response.body)
                     term, missing = response.term, not queued and begun - subject.sent_at >= QUEUED_WITHIN
@@ -265,6 +199,7 @@ class Search:
     def __init__(self, cluster: Cluster, request: Request, deadline: float, exchange: Exchange | None = None) -> None:
         self.round = 0
         self._cluster = cluster
+        self._servers = cluster.servers
         self._request = request
         self._deadline = deadline
         self._exchange = exchange or (lambda attempt: cluster.link.exchange(attempt.url, request))
@@ -283,7 +218,7 @@ class Search:
                 async with timeout_at(self._deadline):
                     while True:
                         self._tried.clear()
-                        while untried := [server for server in self._cluster.servers() if server not in self._tried]:
+                        while untried := [server for server in self._servers.in_use() if server not in self._tried]:
                             if response := await self._race(untried[0]):
                                 return response
                         await asyncio.sleep(min(backoff(self.round), self._request.patience()))
@@ -310,10 +245,10 @@ class Search:
             try:
                 if not task.cancelled():
                     response = task.result()
-                    self._cluster.promote(server)
+                    self._servers.promote(server)
                     return response
             except Failure as failure:
-                self._cluster.demote(server)
+                self._servers.demote(server)
                 self._note(server, str(failure))
         for helper in self._helpers:
             discard(helper)
@@ -334,20 +269,23 @@ class Search:
     async def _attempt(self, attempt: Attempt, failure: Failure | None) -> Response:
         if failure:
             raise failure  # on behalf of an attempt that stays open, so that the search moves to the next server
-        response = await self._visit(attempt)
+        first, response = attempt.url.server, await self._visit(attempt)
         if response.status == 307:
             url = _redirect_target(attempt.url, response.location)
-            if not self._cluster.is_configured(url.server):  # a stranger would lead the request to its own leader
+            if not self._servers.is_configured(url.server):  # a stranger would lead the request to its own leader
                 await self._cluster.link.await_pin()
                 if not self._cluster.is_current(response):
                     raise Failure("the node belongs to another cluster or life")
             if url.server != attempt.url.server and self._waits_at(url.server):
                 self._deferring.add(attempt.url.server)
                 raise Failure(f"redirected to {url.server}, which has not responded")
+            self._failures[attempt.url.server] = f"redirected to {url.server}"
             attempt.url, attempt.since = url, now()
             response = await self._visit(attempt)
         if response.status == 307:
             raise Failure("redirected twice")
+        if response.status == 401 and not any(map(self._servers.is_configured, (first, attempt.url.server))):
+            raise Failure(KEY_REFUSED)
         return response
 
     async def _visit(self, attempt: Attempt) -> Response:
@@ -360,7 +298,7 @@ class Search:
             await resolver.resolve(name)
             self._request.on_trouble(f"{name}: no response")
             self._failures.pop(name, None)
-        server = resolver.expand(name)[0] if self._cluster.is_configured(name) else name
+        server = resolver.expand(name)[0] if self._servers.is_configured(name) else name
         attempt.url = URL(server, attempt.url.target)
         self._tried.add(server)
         self._failures.setdefault(server, "no response")
@@ -368,7 +306,7 @@ class Search:
             try:
                 return await self._exchange(attempt)
             except Retry as retry:
-                self._cluster.promote(server)
+                self._servers.promote(server)
                 self._note(server, str(retry))
                 attempt.since = now() + min(retry.pause, self._request.patience())
                 await asyncio.sleep(attempt.since - now())
@@ -385,8 +323,9 @@ class Search:
                 continue
             cluster.link.close_idle_if_silent(server, since)
             silence = now() - cluster.link.heard_at.get(server, -math.inf)
-            if silence > UNREACHABLE_AFTER and not cluster.is_configured(server):  # it may be behind a load balancer
-                self._join(*cluster.servers())
+            self._servers.probe_spares()
+            if silence > UNREACHABLE_AFTER and not self._servers.is_configured(server):  # it may be behind a balancer
+                self._join(*self._servers.in_use())
             else:
                 cluster.probe(server)
             waited = now() - self._open[running[0]].since
@@ -411,7 +350,7 @@ class Search:
             with suppress(TimeoutError):
                 async with asyncio.timeout(self._request.patience()):
                     for failures in itertools.count():
-                        for server in self._cluster.servers():
+                        for server in self._servers.in_use():
                             if server not in self._deferring:
                                 self._join(server)
                         await asyncio.sleep(backoff(failures))

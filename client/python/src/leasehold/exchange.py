@@ -30,7 +30,7 @@ ATTEMPT_TIMEOUT = 3.0
 PROBE_TIMEOUT = 2.0
 VOTE_GRACE = 1.0  # how long the first vote waits for further addresses of the listed names
 MAX_BODY = 8 << 20  # more than a page of leases with the largest values
-STATUS = "/v1/status"
+STATUS, LIVEZ = "/v1/status", "/livez"
 
 
 class Identity(NamedTuple):
@@ -124,6 +124,7 @@ class Link:
         self.foreign: set[str] = set()  # servers that were last seen in another cluster or life
         self.gateways: set[str] = set()  # servers that have responded as a gateway
         self.heard_at: dict[str, float] = {}  # when each server last responded
+        self.member_at: dict[str, float] = {}  # likewise, but only as a member, and unless it has failed since
         self.sent_at = 0.0  # when the latest request began
         self.on_members: Callable[[str, str], None] = lambda server, members: None
         self.resolver = transport.resolver
@@ -190,7 +191,7 @@ class Link:
             headers["Content-Type"] = "application/json"
             body = json.dumps(request.body, ensure_ascii=False, separators=(",", ":")).encode()
         early = not self.has_found_cluster()
-        async with self._transport.open(url, headers, body, lambda: request.on_send(early)) as incoming:
+        async with self._send(url, headers, body, lambda: request.on_send(early)) as incoming:
             self.heard_at[server] = now()
             if "x-leasehold-gateway" in incoming.headers:
                 self.gateways.add(server)
@@ -201,19 +202,41 @@ class Link:
                 raise _failure(request, incoming.status, await self.read(incoming))
             yield incoming
 
+    @asynccontextmanager
+    async def _send(
+        self, url: URL, headers: dict[str, str], body: bytes | None = None, on_send: Callable[[], None] = lambda: None
+    ) -> AsyncIterator[Incoming]:
+        """Send a request, and record in `member_at` whether the result entitles a spare to further requests."""
+        try:
+            async with self._transport.open(url, headers, body, on_send) as incoming:
+                # A refusal of a probe, such as tls_required, also names the cluster.
+                is_refused = incoming.status == 401 or (url.target == LIVEZ and incoming.status != 200)
+                if self._is_own(incoming) and not is_refused:
+                    self.member_at[url.server] = now()
+                else:
+                    self.member_at.pop(url.server, None)
+                yield incoming
+        except Failure as failure:
+            if not isinstance(failure, Unserved):
+                self.member_at.pop(url.server, None)
+            raise
+
+    def _is_own(self, incoming: Incoming) -> bool:
+        return bool(self.identity.cluster) and Identity.of(incoming.headers) == self.identity
+
     async def ask_for_members(self, server: str) -> bool:
         """Report whether a server has named the members. Unlike `open`, this never moves the pin to another life."""
         self.sent_at = now()
-        url = URL(server, "/v1/cluster")
-        headers = {"X-Leasehold-Key": self._config.key} if self._config.key else {}
-        async with time_limit(PROBE_TIMEOUT), self._transport.open(url, headers, None, lambda: None) as incoming:
+        headers = {"X-Leasehold-Key": self._config.key} if self._config.key and server not in self.foreign else {}
+        async with time_limit(PROBE_TIMEOUT), self._send(URL(server, "/v1/cluster"), headers) as incoming:
             await read_json(incoming)
+        if server not in self.member_at:
+            raise Failure("the server has not responded as a member")
         return self._report_members(server, incoming)
 
     def _report_members(self, server: str, incoming: Incoming) -> bool:
         members = incoming.headers.get("x-leasehold-members")
-        is_own_node = Identity.of(incoming.headers) == self.identity and "x-leasehold-gateway" not in incoming.headers
-        if members and is_own_node:
+        if members and self._is_own(incoming) and "x-leasehold-gateway" not in incoming.headers:
             self.on_members(server, members)
             return True
         return False
@@ -262,13 +285,12 @@ class Link:
             await read_json(incoming)
         return incoming.status == 503
 
-    async def identify(self, server: str, limit: float, *, must_serve: bool = False) -> Identity:
-        """Return the identity of a server. A refusal, such as tls_required, counts unless `must_serve` is set."""
-        url = URL(server, "/livez")
-        async with time_limit(limit), self._transport.open(url, {}, None, lambda: None) as incoming:
+    async def identify(self, server: str, limit: float) -> Identity:
+        """Return the identity of a server, without sending the key. A refusal, such as tls_required, counts too."""
+        async with time_limit(limit), self._send(URL(server, LIVEZ), {}) as incoming:
             body = await read_json(incoming)
         identity = Identity.of(incoming.headers)
-        if not identity.cluster or (must_serve and incoming.status != 200):
+        if not identity.cluster:
             raise Failure(field(body, "detail", "the response names no leasehold cluster"))
         return identity
 

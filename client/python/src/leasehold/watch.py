@@ -14,6 +14,7 @@ from .cluster import Attempt, Caller, Cluster, Search
 from .config import split_slot
 from .errors import Compacted, Failure, field, refusal
 from .exchange import Identity, Request, Response, parse_json, time_limit
+from .servers import KEY_REFUSED
 from .tasks import backoff, now
 from .transport import URL
 
@@ -215,6 +216,8 @@ class Watch:
             self._check_life()
             if incoming.status != 200:
                 problem = await self._cluster.link.read(incoming)
+                if incoming.status == 401 and not self._cluster.servers.is_configured(server):
+                    raise Failure(KEY_REFUSED)
                 if incoming.status in (400, 401, 403, 410) and field(problem, "code", ""):
                     raise refusal(incoming.status, problem)
                 raise Failure(field(problem, "detail", f"the response has the status {incoming.status}"))
@@ -240,6 +243,8 @@ class Watch:
                         leader_at = now()
                     elif now() - leader_at >= LEADER_TIMEOUT:
                         raise Failure(f"the node has known no leader for {LEADER_TIMEOUT:g} s")
+                    else:
+                        self._cluster.servers.probe_spares()
                 elif kind in KINDS and (not index or self._since is None or (entry and entry[0].index != index)):
                     raise Failure("the stream has an event that is invalid or out of order")
                 elif self._since is not None and index > self._since:

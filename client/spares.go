@@ -1,0 +1,170 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+)
+
+// A client uses its given servers and follows redirects. Any other member is a spare, whose address may be
+// unreachable from here, require TLS, or belong to a stranger by now. A spare therefore gets only probes
+// without the API key, and only while a server fails or is late, until it has responded as a member.
+// "Which servers a client uses" in docs/use/write-a-client.md states this rule for all clients.
+//
+//	       ── a probe succeeds, or a redirect leads to it ──▶
+//	unused                                                    in use
+//	       ◀── it fails, refuses the key, or is left idle ───
+//
+// [serverList.order] returns only servers in use, and [API.roundTrip] records every response and failure.
+// These races are possible:
+//
+//   - A spare fails after a call has obtained the order. The call checks each server again when it is due.
+//   - A member leaves during its probe. The result is ignored, because the address is no longer a spare.
+//   - A response arrives just after a failure. The spare is in use again, until its next request fails.
+//   - A stranger takes the address between two requests. It receives the requests that are sent before the
+//     first of them has failed. Only TLS can prevent that.
+const (
+	// sparePause is the time between two probes of a spare.
+	sparePause = time.Second
+	// spareLifetime is how long an idle spare stays in use. Without this limit, the probes of one outage
+	// would still count in the next outage. The leader and the server that has served last are not idle.
+	spareLifetime = 2 * time.Second
+)
+
+var errKeyRefused = errors.New("the node has refused the API key")
+
+// spare is what the client knows about a member that is not given. The mutex of the serverList guards it.
+type spare struct {
+	heardAt  time.Time     // when it last responded as a member; zero after a failure
+	probedAt time.Time     // when its latest probe began
+	probe    chan struct{} // is closed when the probe in flight ends; nil if there is none
+}
+
+// uses reports whether a server may receive requests with the API key.
+func (s *serverList) uses(server string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.usesLocked(server)
+}
+
+func (s *serverList) usesLocked(server string) bool {
+	if server == s.leader || s.isGiven(server) {
+		return true
+	}
+	spare := s.spares[server]
+	return spare != nil && (server == s.servedLast || time.Since(spare.heardAt) < spareLifetime)
+}
+
+// noteResponse records whether a response entitles its server to further requests.
+func (api *API) noteResponse(server string, r request, res response) {
+	s := api.servers
+	// A refusal of a probe, such as tls_required, also names the cluster.
+	isRefused := res.status == http.StatusUnauthorized || r.withoutKey && res.status != http.StatusOK
+	if !s.isGiven(server) && (isRefused || !api.pin.includes(res.origin)) {
+		// The oldest nodes name their cluster only in some responses, so the others prove nothing.
+		mayBeOldMember := res.node != "" && res.origin.cluster == "" && res.status != http.StatusServiceUnavailable
+		if isRefused || !mayBeOldMember {
+			s.stopUsing(server)
+		}
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if spare := s.spares[server]; spare != nil {
+		spare.heardAt = time.Now()
+	}
+	if res.status == http.StatusOK && !r.withoutKey && !r.serverChosen {
+		s.servedLast = server
+	}
+}
+
+// stopUsing ends the use of a server that has failed, unless it is given.
+func (s *serverList) stopUsing(server string) {
+	if s.isGiven(server) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.failedLocked(server)
+	if spare := s.spares[server]; spare != nil {
+		spare.heardAt = time.Time{}
+	}
+}
+
+// probeSpares starts the probes that are due, and returns all probes in flight. If mayMove is set, a spare
+// that has been restored from a backup can move the client to its life, as the response to a call can.
+func (api *API) probeSpares(mayMove bool) (inFlight []chan struct{}) {
+	s, ctx := api.servers, api.sharedContext()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for server, spare := range s.spares {
+		isDue := time.Since(spare.heardAt) >= sparePause && time.Since(spare.probedAt) >= sparePause
+		if spare.probe == nil && isDue && server != s.leader {
+			spare.probedAt, spare.probe = time.Now(), make(chan struct{})
+			go func() {
+				if from := api.probeSpare(ctx, server); mayMove {
+					_ = api.checkOrigin(ctx, server, from) // after a move, the next probe succeeds
+				}
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				close(spare.probe)
+				spare.probe = nil
+			}()
+		}
+		if spare.probe != nil {
+			inFlight = append(inFlight, spare.probe)
+		}
+	}
+	return inFlight
+}
+
+// probeSpare returns the origin of a spare, or a zero value if the spare does not serve.
+func (api *API) probeSpare(ctx context.Context, server string) origin {
+	res := api.ask(ctx, server, keyless("/livez"), probeTimeout)
+	if res.status == http.StatusOK && res.origin.cluster == "" && res.node != "" {
+		res = api.ask(ctx, server, keyless("/v1/status"), probeTimeout) // the oldest nodes name their cluster only there
+	}
+	if res.status != http.StatusOK {
+		return origin{}
+	}
+	return res.origin
+}
+
+func keyless(path string) request {
+	return request{method: http.MethodGet, path: path, withoutKey: true}
+}
+
+// awaitSpare is the last resort of a caller that would give up because the tried servers have failed. It
+// waits briefly for the probes, and reports whether another server is in use.
+func (api *API) awaitSpare(ctx context.Context, tried []string) bool {
+	ctx, cancel := context.WithTimeout(ctx, sparePause)
+	defer cancel()
+	for _, done := range api.probeSpares(false) {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	}
+	return slices.ContainsFunc(api.servers.all(), func(server string) bool { return !slices.Contains(tried, server) })
+}
+
+// checkNamedServer guards a request for one particular server, whose address the caller may have taken from
+// a status or a list of members. It probes such an address, and returns an error if the API key must not be
+// sent there. Unlike a spare, the node may belong to another life or to no cluster yet, which is what an
+// operator wants to find out.
+func (api *API) checkNamedServer(ctx context.Context, server string) *Error {
+	cluster, isNamed := api.servers.namedBy.Load(host(withoutIP(server)))
+	if !isNamed || api.servers.isGiven(server) || *api.key.Load() == "" {
+		return nil
+	}
+	r := keyless("/livez")
+	r.matches = func(res *response) bool { return res.node != "" }
+	o := api.roundTrip(ctx, server, server+r.path, r).classified(server, r)
+	if o.err == nil && o.origin.cluster != "" && cluster != "" && o.origin.cluster != cluster {
+		return unreachable(server, fmt.Errorf("the node belongs to cluster %s, not to cluster %s", o.origin.cluster, cluster))
+	}
+	return o.err
+}
