@@ -110,6 +110,7 @@ var (
 	// nonMembers are servers that must not receive the key.
 	nonMembers = map[string]endpoint{
 		"silent":            hang,
+		"resets":            resets(nil),
 		"stranger":          stranger,
 		"friendly stranger": respond(http.StatusOK, "{}"),
 		"other cluster":     inCluster("c2", respond(http.StatusOK, "{}")),
@@ -248,6 +249,38 @@ func TestSpares_ProbeDoesNotCountInTheNextOutage(t *testing.T) {
 		_ = readLease(t, c)
 		if n := l.count("b:1", "KEY") + l.count("c:1", "KEY"); n != 0 {
 			t.Errorf("strangers have received the key %d times, want 0", n)
+		}
+	})
+}
+
+func TestSpares_ProbeDoesNotCountLaterInTheSameRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		c := l.client(t, Config{Key: "secret"})
+		mustRead(t, c)
+		l.put(refuse, entry)
+		mustRead(t, c) // all spares pass their probes, and a:1 serves
+		l.put(hang, "a:1")
+		l.put(stranger, "b:1", "c:1")
+		_ = readLease(t, c) // the spares fail while the attempt at a:1 is late
+		if n := l.count("b:1", "/v1/leases/x") + l.count("c:1", "/v1/leases/x"); n != 0 {
+			t.Errorf("spares that had failed received %d attempts, want 0", n)
+		}
+	})
+}
+
+func TestSpares_LoseTheKeyWhenTheirStreamEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		c := l.client(t, Config{Key: "secret"})
+		mustRead(t, c)
+		l.put(refuse, entry, "a:1", "c:1")
+		startWatch(t, c)
+		time.Sleep(streamLifetime - time.Second)
+		l.put(stranger, "b:1")
+		time.Sleep(5 * time.Second)
+		if keys, n := l.count("b:1", "KEY"), l.count("b:1"); keys != 0 || n == 0 {
+			t.Errorf("%d of %d requests to the stranger had the key, want 0 of some", keys, n)
 		}
 	})
 }
@@ -480,11 +513,18 @@ func TestSpares_WatchLeavesItsOnlyServer(t *testing.T) {
 			l := newLayout()
 			c := l.client(t, Config{Key: "secret"})
 			mustRead(t, c)
-			l.put(failure, entry, "a:1")
+			l.put(failure, entry)
+			l.put(refuse, "a:1")
+			l.put(func(r *http.Request) (*http.Response, error) {
+				if r.URL.Path == "/livez" {
+					sleep(r.Context(), 700*time.Millisecond) // longer than any pause between two rounds
+				}
+				return l.node(r)
+			}, "b:1", "c:1")
 			select {
 			case err := <-startWatch(t, c):
 				t.Errorf("%s: the watch ended with %v", name, err)
-			case <-time.After(15 * time.Second):
+			case <-time.After(leaderTimeout + 3*time.Second):
 			}
 			if l.count("b:1", "/v1/events")+l.count("c:1", "/v1/events") == 0 {
 				t.Errorf("%s: the watch has sent %v, want a stream from a healthy spare", name, l.sent)

@@ -6,9 +6,10 @@ import pytest
 from fake import World, on_fake_clock, problem, silence
 
 from leasehold import Denied, Unavailable
+from leasehold.errors import Failure
 from leasehold.watch import Watch, get
 
-NON_MEMBERS = ["silent", "stranger", "other cluster", "other life"]
+NON_MEMBERS = ["silent", "resets", "stranger", "other cluster", "other life"]
 
 
 def connect(world: World, servers: str = "e:1") -> None:
@@ -21,6 +22,10 @@ async def read(world: World) -> None:
     await get(world.session.cluster, "job")
 
 
+async def reset(_sent) -> None:
+    raise Failure("connection reset")
+
+
 def replace(world: World, node: str, kind: str) -> None:
     """Put something else at the address of a node, and forget the earlier requests."""
     world.requests.clear()
@@ -28,6 +33,8 @@ def replace(world: World, node: str, kind: str) -> None:
         world.down.add(node)
     elif kind == "silent":
         world.frozen.add(node)
+    elif kind == "resets":
+        world.handlers["/livez"] = world.handlers["/v1/leases"] = reset
     elif kind == "requires TLS":
         world.handlers["/livez"] = lambda _: asyncio.sleep(0, problem(400, "tls_required"))
     else:

@@ -7,6 +7,7 @@ import { type Fate, problem, World } from "./fake.js";
 
 const nonMembers: Record<string, Fate> = {
   silent: "silence",
+  broken: "reset",
   "a stranger": { headers: { "x-leasehold-cluster": undefined } },
   "in another cluster": { headers: { "x-leasehold-cluster": "D" } },
   "in another life": { headers: { "x-leasehold-life": "L" } },
@@ -51,6 +52,38 @@ for (const [kind, fate] of Object.entries({ ...nonMembers, dead: "refuse" as con
     lease.check();
   });
 }
+
+test("a call leaves its only server when it is late", async (t) => {
+  const world = new Layout(t);
+  await world.read();
+  world.put({ e: "silence" });
+  const begun = world.now;
+  await world.read();
+  assert.ok(world.now - begun < 500, `the call took ${world.now - begun} ms`);
+});
+
+test("a spare loses the key when its stream ends", async (t) => {
+  const world = new Layout(t);
+  await world.read();
+  world.put({
+    e: "refuse",
+    a: "refuse",
+    b: { stream: ["event: heartbeat\ndata: {}\n\n"] },
+    c: "refuse",
+  });
+  const { rule } = world;
+  // The stream is invalid, and later probes fail.
+  world.rule = (r) => {
+    if (r.op !== "livez" || r.host !== "b") return rule(r);
+    return world.keysAt("b") ? "silence" : {};
+  };
+  world.client
+    .watch()
+    .next()
+    .catch(() => undefined);
+  await world.advance(10_000);
+  assert.equal(world.keysAt("b"), 1);
+});
 
 test("spares get nothing while the listed server serves", async (t) => {
   const world = new Layout(t);
@@ -100,7 +133,7 @@ test("a probe does not count in the next outage", async (t) => {
   world.put({ e: "refuse" });
   await world.read(); // all spares pass their probes, and a:1 serves
   await world.advance(2000);
-  world.put({ e: "refuse", a: "refuse", b: "reset" });
+  world.put({ e: "refuse", a: "refuse", b: "silence" });
   await world.read();
   assert.equal(world.keysAt("b"), 0);
 });
