@@ -263,7 +263,9 @@ func (b *batcher) send(ctx context.Context, s *batchRequest, end func()) {
 	defer s.cancel()
 	defer end()
 	o := b.api.exchange(ctx, b.server, b.target, encodeBatch(s.calls))
-	if o.err == nil && o.status >= 400 && o.status <= 499 && o.status != http.StatusTooManyRequests {
+	isRefused := o.err == nil && o.status >= 400 && o.status <= 499 && o.status != http.StatusTooManyRequests
+	mayServeCalls := b.api.servers.isGiven(b.server) || o.isFromNode() && !o.rejectsClient()
+	if isRefused && mayServeCalls {
 		// The server or a proxy does not support batches, or one call is invalid and must not make
 		// the others fail. The batch had no effect, so each call is sent alone.
 		b.mu.Lock()

@@ -130,7 +130,7 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 				next.Reset(min(wait, h.probePause(time.Since(begun))))
 				continue
 			}
-			h.api.probeSpares(true)
+			h.api.probeSpares(&h.request)
 			switch {
 			case askAll:
 				askAll = false

@@ -92,10 +92,20 @@ func (api *API) requestMembers(ctx context.Context, server string, timeout time.
 	if list == "" {
 		list = listedMembers(res)
 	}
-	if list != "" {
+	switch {
+	case list != "":
 		api.setMembers(server, list)
+	case res.status == http.StatusOK:
+		api.servers.requestMembersAgain()
 	}
 	return list != ""
+}
+
+// requestMembersAgain lets the next response without membersHeader cause another request for the members.
+func (s *serverList) requestMembersAgain() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.discoveredFrom = ""
 }
 
 // listedMembers returns the members in a response to /v1/cluster, in the format of membersHeader. It

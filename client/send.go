@@ -66,9 +66,8 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 	o = o.classified(responder, r)
 	o.server, o.redirected = responder, redirected
 	switch {
-	case o.status == http.StatusUnauthorized && !api.servers.isGiven(first) && !api.servers.isGiven(responder):
-		// Only a given server can end the call in this way, because it may be a proxy that adds the key.
-		o.verdict, o.err = noEffect, unreachable(responder, errKeyRefused)
+	case o.rejectsClient() && !api.servers.isGiven(first) && !api.servers.isGiven(responder):
+		o.verdict, o.err = noEffect, unreachable(responder, errors.New(o.err.Error()))
 	case o.status == 0 && server != first:
 		o.err.Detail, o.err.source = host(first)+" redirected to "+o.err.Detail, first
 	}
@@ -77,7 +76,7 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 		// The caller has cancelled or run out of time, which says nothing about the server.
 	case o.verdict != definitive && !o.err.isOverloaded():
 		api.servers.failed(server)
-		api.probeSpares(true)
+		api.probeSpares(&h.request)
 	case o.err != nil && !api.servers.uses(responder):
 		// The response has ended the use of its server; see noteResponse.
 	case r.leaderOnly && o.verdict != definitive:
@@ -192,11 +191,11 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	} else {
 		res, err = readResponse(hc.Do(req))
 	}
-	ended(res)
+	wasSilent := ended(res)
 	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
 		err = errUnhealthy
 	}
-	if err != nil && ctx.Err() == nil {
+	if err != nil && (ctx.Err() == nil || wasSilent) {
 		api.servers.stopUsing(server)
 	}
 	switch {
@@ -233,13 +232,14 @@ func (api *API) linkLocked(server string) *link {
 
 // watchForSilence closes the idle connections of hc if a request is late, and its server has sent no
 // response at all in the meantime. A load balancer or NAT may have forgotten these connections, and
-// every retry would take another of them. The caller must pass the response, if any, to ended.
-func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Client, r request) (ended func(response)) {
+// every retry would take another of them. The caller must pass the response, if any, to ended,
+// which reports whether the server has been silent for at least hedgeAfter.
+func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Client, r request) (ended func(response) bool) {
 	api.mu.Lock()
 	defer api.mu.Unlock()
 	l := api.linkLocked(server)
 	l.idle = max(l.idle-1, 0)
-	before := l.responses
+	before, begun := l.responses, time.Now()
 	late := time.AfterFunc(hedgeDelay(ctx)+r.waitLeft(), func() {
 		api.mu.Lock()
 		spoiled := l.responses == before && l.idle > 0
@@ -251,7 +251,7 @@ func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Cli
 			hc.CloseIdleConnections()
 		}
 	})
-	return func(res response) {
+	return func(res response) bool {
 		late.Stop()
 		api.mu.Lock()
 		defer api.mu.Unlock()
@@ -260,6 +260,7 @@ func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Cli
 			l.responses++
 			l.idle++
 		}
+		return l.responses == before && time.Since(begun) >= hedgeAfter
 	}
 }
 

@@ -1,8 +1,8 @@
 package client
 
 import (
+	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -22,25 +22,24 @@ import (
 // These races are possible:
 //
 //   - A spare fails after a call has obtained the order. The call checks each server again when it is due.
+//   - A probe is lost. The next probe does not wait for its timeout, so several may be in flight.
 //   - A member leaves during its probe. The result is ignored, because the address is no longer a spare.
 //   - A response arrives just after a failure. The spare is in use again, until its next request fails.
 //   - A stranger takes the address between two requests. It receives the requests that are sent before the
 //     first of them has failed. Only TLS can prevent that.
 const (
-	// sparePause is the time between two probes of a spare.
+	// sparePause is the time between two probes of a spare, unless a lease is close to its deadline.
 	sparePause = time.Second
 	// spareLifetime is how long an idle spare stays in use. Without this limit, the probes of one outage
 	// would still count in the next outage. The leader and the server that has served last are not idle.
 	spareLifetime = 2 * time.Second
 )
 
-var errKeyRefused = errors.New("the node has refused the API key")
-
 // spare is what the client knows about a member that is not given. The mutex of the serverList guards it.
 type spare struct {
 	heardAt  time.Time     // when it last responded as a member; zero after a failure
 	probedAt time.Time     // when its latest probe began
-	probe    chan struct{} // is closed when the probe in flight ends; nil if there is none
+	probe    chan struct{} // is closed when that probe has ended; nil before the first probe
 }
 
 // uses reports whether a server may receive requests with the API key.
@@ -58,11 +57,20 @@ func (s *serverList) usesLocked(server string) bool {
 	return spare != nil && (server == s.servedLast || time.Since(spare.heardAt) < spareLifetime)
 }
 
+// isFromNode reports whether a response comes from a node of any cluster, and not from another program.
+func (res response) isFromNode() bool { return res.node != "" || res.origin.cluster != "" }
+
+// rejectsClient reports whether a server has refused the API key or the lack of TLS. A given server may
+// still accept the client, because it may be a proxy that adds the key or TLS.
+func (res response) rejectsClient() bool {
+	lacksTLS := res.status == http.StatusBadRequest && bytes.Contains(res.body, []byte(`"tls_required"`))
+	return lacksTLS || res.status == http.StatusUnauthorized
+}
+
 // noteResponse records whether a response entitles its server to further requests.
 func (api *API) noteResponse(server string, r request, res response) {
 	s := api.servers
-	// A refusal of a probe, such as tls_required, also names the cluster.
-	isRefused := res.status == http.StatusUnauthorized || r.withoutKey && res.status != http.StatusOK
+	isRefused := res.rejectsClient() || r.withoutKey && res.status != http.StatusOK
 	if !s.isGiven(server) && (isRefused || !api.pin.includes(res.origin)) {
 		// The oldest nodes name their cluster only in some responses, so the others prove nothing.
 		mayBeOldMember := res.node != "" && res.origin.cluster == "" && res.status != http.StatusServiceUnavailable
@@ -94,31 +102,33 @@ func (s *serverList) stopUsing(server string) {
 	}
 }
 
-// probeSpares starts the probes that are due, and returns all probes in flight. If mayMove is set, a spare
-// that has been restored from a backup can move the client to its life, as the response to a call can.
-func (api *API) probeSpares(mayMove bool) (inFlight []chan struct{}) {
+// probeSpares starts the probes that are due, and returns the latest probe of each spare. r is the request
+// that is late or has failed, or nil if the client only needs to stay informed.
+func (api *API) probeSpares(r *request) (probes []chan struct{}) {
+	pause := sparePause
+	if r != nil && r.isFinalRenewal() {
+		pause = minProbePause
+	}
 	s, ctx := api.servers, api.sharedContext()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for server, spare := range s.spares {
-		isDue := time.Since(spare.heardAt) >= sparePause && time.Since(spare.probedAt) >= sparePause
-		if spare.probe == nil && isDue && server != s.leader {
-			spare.probedAt, spare.probe = time.Now(), make(chan struct{})
+		isIdle := server != s.leader && time.Since(spare.heardAt) >= sparePause
+		if isIdle && time.Since(spare.probedAt) >= pause {
+			done := make(chan struct{})
+			spare.probedAt, spare.probe = time.Now(), done
 			go func() {
-				if from := api.probeSpare(ctx, server); mayMove {
-					_ = api.checkOrigin(ctx, server, from) // after a move, the next probe succeeds
+				defer close(done)
+				if from := api.probeSpare(ctx, server); r != nil {
+					_ = api.checkOrigin(ctx, server, from) // a request follows a restore, as if it had been sent there
 				}
-				s.mu.Lock()
-				defer s.mu.Unlock()
-				close(spare.probe)
-				spare.probe = nil
 			}()
 		}
 		if spare.probe != nil {
-			inFlight = append(inFlight, spare.probe)
+			probes = append(probes, spare.probe)
 		}
 	}
-	return inFlight
+	return probes
 }
 
 // probeSpare returns the origin of a spare, or a zero value if the spare does not serve.
@@ -142,7 +152,7 @@ func keyless(path string) request {
 func (api *API) awaitSpare(ctx context.Context, tried []string) bool {
 	ctx, cancel := context.WithTimeout(ctx, sparePause)
 	defer cancel()
-	for _, done := range api.probeSpares(false) {
+	for _, done := range api.probeSpares(nil) {
 		select {
 		case <-done:
 		case <-ctx.Done():
@@ -161,7 +171,7 @@ func (api *API) checkNamedServer(ctx context.Context, server string) *Error {
 		return nil
 	}
 	r := keyless("/livez")
-	r.matches = func(res *response) bool { return res.node != "" }
+	r.matches = func(res *response) bool { return res.isFromNode() }
 	o := api.roundTrip(ctx, server, server+r.path, r).classified(server, r)
 	if o.err == nil && o.origin.cluster != "" && cluster != "" && o.origin.cluster != cluster {
 		return unreachable(server, fmt.Errorf("the node belongs to cluster %s, not to cluster %s", o.origin.cluster, cluster))

@@ -183,6 +183,22 @@ func TestSpares_CallLeavesItsOnlyServerPromptly(t *testing.T) {
 	}
 }
 
+func TestSpares_HolderSurvivesLostProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		held := mustAcquire(t, l.client(t, Config{Key: "secret"}), "x", AcquireOptions{TTL: 1500 * time.Millisecond})
+		l.put(refuse, entry)
+		l.put(hang, "a:1", "b:1", "c:1")
+		time.Sleep(700 * time.Millisecond)
+		lost := l.count("/livez")
+		l.put(nil, "a:1", "b:1", "c:1")
+		time.Sleep(5 * time.Second)
+		if err := held.Err(); err != nil || lost == 0 {
+			t.Errorf("after %d lost probes, the lease has the error %v; want some lost probes and no error", lost, err)
+		}
+	})
+}
+
 func TestSpares_GetNothingWhileTheGivenServerServes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
@@ -216,9 +232,6 @@ func TestSpares_NonMemberGetsOnlyRareProbesWithoutTheKey(t *testing.T) {
 
 func TestSpares_LoseTheKeyAtTheirFirstFailure(t *testing.T) {
 	for name, server := range nonMembers {
-		if name == "requires TLS" {
-			continue // the nodes of a cluster cannot change to TLS one at a time
-		}
 		synctest.Test(t, func(t *testing.T) {
 			l := newLayout()
 			c := l.client(t, Config{Key: "secret"})
@@ -226,7 +239,11 @@ func TestSpares_LoseTheKeyAtTheirFirstFailure(t *testing.T) {
 			l.put(refuse, entry, "a:1", "c:1")
 			mustRead(t, c)
 			l.put(server, "b:1")
-			_ = readLease(t, c)
+			for range 3 { // the calls end before their attempts time out
+				if _, err := c.API().Lease(within(t, time.Second), "x", ""); !errors.Is(err, ErrUnavailable) && name == "requires TLS" {
+					t.Errorf("%s: Lease returned %v, want ErrUnavailable", name, err)
+				}
+			}
 			if n := l.count("b:1", "KEY"); n != 1 {
 				t.Errorf("%s: the key was sent %d times, want only in the request that failed", name, n)
 			}
@@ -275,12 +292,54 @@ func TestSpares_LoseTheKeyWhenTheirStreamEnds(t *testing.T) {
 		c := l.client(t, Config{Key: "secret"})
 		mustRead(t, c)
 		l.put(refuse, entry, "a:1", "c:1")
+		l.put(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path != "/v1/events" {
+				return l.node(r)
+			}
+			l.put(stranger, "b:1")
+			return asMember(streams(new([]string), sends(heartbeatFrame(0))))(r)
+		}, "b:1")
 		startWatch(t, c)
-		time.Sleep(streamLifetime - time.Second)
-		l.put(stranger, "b:1")
-		time.Sleep(5 * time.Second)
+		time.Sleep(3 * time.Second)
 		if keys, n := l.count("b:1", "KEY"), l.count("b:1"); keys != 0 || n == 0 {
 			t.Errorf("%d of %d requests to the stranger had the key, want 0 of some", keys, n)
+		}
+	})
+}
+
+// The connection of the wait stays open, as it does if a machine vanishes.
+func TestSpares_WaiterLeavesAnAddressThatAStrangerHasTaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		l.put(asMember(followerOf("http://b:1")), entry)
+		l.put(func(r *http.Request) (*http.Response, error) {
+			l.put(nil, entry)
+			l.put(stranger, "b:1")
+			return hang(r)
+		}, "b:1")
+		_, err := l.client(t, Config{Key: "secret"}).Acquire(within(t, 5*time.Second), "x", AcquireOptions{Wait: time.Minute})
+		if n := l.count("b:1", "KEY"); err != nil || n != 1 {
+			t.Errorf("Acquire returned %v after sending the key to the stranger %d times, want nil and 1", err, n)
+		}
+	})
+}
+
+func TestSpares_BatchIsNotRepeatedAtAStranger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		c := l.client(t, Config{Key: "secret"})
+		l.put(asMember(followerOf("http://b:1")), entry)
+		mustRead(t, c)
+		l.put(nil, entry)
+		l.put(func(r *http.Request) (*http.Response, error) {
+			sleep(r.Context(), 2*maxBlocking) // so that the calls behind the first call form a batch
+			return stranger(r)
+		}, "b:1")
+		inParallel(10, strings.Split("0123456789", ""), func(name string) {
+			_, _ = c.API().Acquire(t.Context(), wire.AcquireRequest{Name: name, Holder: "h", TTLMillis: 1000})
+		})
+		if batches, all := l.count("b:1", batchPath), l.count("b:1", "KEY"); batches == 0 || all > 5 {
+			t.Errorf("the stranger has received the key %d times, including %d batches; want at most 5, and some", all, batches)
 		}
 	})
 }
@@ -412,6 +471,27 @@ func TestSpares_AreRequestedIfResponsesLackTheHeader(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSpares_AreRequestedAgainAfterAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		l.hidesMembers = true
+		held := mustAcquire(t, l.client(t, Config{Key: "secret"}), "x", AcquireOptions{})
+		l.put(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path != "/v1/cluster" {
+				return l.node(r)
+			}
+			l.put(nil, entry)
+			return asMember(respond(http.StatusOK, `{"leader":null,"members":[]}`))(r)
+		}, entry)
+		time.Sleep(DefaultTTL)
+		l.put(refuse, entry)
+		time.Sleep(2 * DefaultTTL)
+		if err := held.Err(); err != nil {
+			t.Errorf("the lease was lost: %v", err)
+		}
+	})
 }
 
 func TestSpares_OldestNodesAreRecognizedByTheirStatus(t *testing.T) {

@@ -102,7 +102,8 @@ func (api *API) joinHealthCheck(server string, since time.Time) *healthCheck {
 	return l.health
 }
 
-// runHealthCheck looks up a waiting request. Any response passes, unless it comes from another cluster.
+// runHealthCheck looks up a waiting request. Any response passes, unless it comes from another cluster, or
+// from another program at an address that is not given.
 func (api *API) runHealthCheck(shared context.Context, server string, r *request, check *healthCheck, isGateway bool) {
 	defer close(check.done)
 	ctx, cancel := context.WithTimeout(shared, healthTimeout)
@@ -114,9 +115,10 @@ func (api *API) runHealthCheck(shared context.Context, server string, r *request
 	if isBlocked || o.err != nil && isGateway {
 		ctx, cancel := context.WithTimeout(shared, healthTimeout)
 		defer cancel()
-		o = api.exchange(ctx, server, server+"/livez", get("/livez", nil))
+		o = api.exchange(ctx, server, server+"/livez", keyless("/livez"))
 	}
-	check.passed = o.err == nil || shared.Err() != nil // Close does not end a wait
+	responds := o.err == nil && (o.isFromNode() || api.servers.isGiven(server))
+	check.passed = responds || shared.Err() != nil // Close does not end a wait
 	var known []wire.Request
 	if o.status != http.StatusOK || json.Unmarshal(o.body, &known) != nil {
 		return

@@ -9,7 +9,7 @@ from leasehold import Denied, Unavailable
 from leasehold.errors import Failure
 from leasehold.watch import Watch, get
 
-NON_MEMBERS = ["silent", "resets", "stranger", "other cluster", "other life"]
+NON_MEMBERS = ["silent", "resets", "stranger", "other cluster", "other life", "requires TLS"]
 
 
 def connect(world: World, servers: str = "e:1") -> None:
@@ -36,7 +36,9 @@ def replace(world: World, node: str, kind: str) -> None:
     elif kind == "resets":
         world.handlers["/livez"] = world.handlers["/v1/leases"] = reset
     elif kind == "requires TLS":
-        world.handlers["/livez"] = lambda _: asyncio.sleep(0, problem(400, "tls_required"))
+        world.handlers["/livez"] = world.handlers["/v1/leases"] = lambda _: asyncio.sleep(
+            0, problem(400, "tls_required")
+        )
     else:
         world.identity[node] = {"stranger": ("", ""), "other cluster": ("c2", "c2"), "other life": ("c1", "l2")}[kind]
 
@@ -55,13 +57,25 @@ async def heartbeats(world: World, node: str, leader: bytes = b'{"id":"a"}'):
         await asyncio.sleep(1)
 
 
-@pytest.mark.parametrize("kind", ["crashed", "silent", "stranger", "other cluster"])
+@pytest.mark.parametrize("kind", ["crashed", "silent", "stranger", "other cluster", "other life"])
 @on_fake_clock
 async def test_holder_survives_its_only_server(world: World, kind: str) -> None:
     connect(world)
     grant = await world.acquire()
     replace(world, "e", kind)
     await asyncio.sleep(30)
+    grant.check()
+
+
+@on_fake_clock
+async def test_holder_survives_lost_probes(world: World) -> None:
+    connect(world)
+    grant = await world.acquire(ttl=1.5)
+    world.down, world.frozen = {"e"}, set("abc")
+    await asyncio.sleep(0.7)
+    assert world.sent("/livez")
+    world.frozen.clear()
+    await asyncio.sleep(5)
     grant.check()
 
 
@@ -85,7 +99,7 @@ async def test_members_that_a_gateway_names_are_not_spares(world: World) -> None
     assert not world.requests
 
 
-@pytest.mark.parametrize("kind", [*NON_MEMBERS, "requires TLS"])
+@pytest.mark.parametrize("kind", NON_MEMBERS)
 @on_fake_clock
 async def test_non_member_gets_only_rare_probes_without_the_key(world: World, kind: str) -> None:
     connect(world)
@@ -107,8 +121,9 @@ async def test_spare_loses_the_key_at_its_first_failure(world: World, kind: str)
     world.down = set("eac")
     await read(world)
     replace(world, "b", kind)
-    with pytest.raises(Unavailable):
-        await read(world)
+    for _ in range(3):
+        with pytest.raises(TimeoutError):  # the calls end before their attempts time out
+            await asyncio.wait_for(read(world), 1)
     assert keys_at(world, "b") == 1
 
 

@@ -11,13 +11,12 @@
 //   - An answer or a redirect comes after the end. Nothing more is sent.
 
 import type { Call } from "./call.js";
-import type { Finder, Leader } from "./finder.js";
+import { type Finder, type Leader, MIN_PAUSE_MS } from "./finder.js";
 import { addressOf } from "./resolver.js";
-import { refusalOf } from "./response.js";
+import { LATE_MS } from "./pin.js";
+import { refusalOf, rejectsClient } from "./response.js";
 import { now, Scope } from "./time.js";
 import { Failure } from "./transport.js";
-
-export const LATE_MS = 300;
 
 /** Waits for a response that should come promptly, and looks for the leader while it is late. */
 export type Expect = <T>(response: Promise<T>) => Promise<T>;
@@ -54,10 +53,10 @@ export async function pursue<T>(
       outcome.result ??= { value };
     } catch (error) {
       if (error instanceof Failure) return fail(server, error, from);
-      // Only a listed server can end the call with 401, because it may be a proxy that adds the key.
-      const isListed = members.isListed(server) || members.isListed(from ?? "");
-      if (refusalOf(error)?.status === 401 && !isListed) {
-        return fail(server, new Failure(server, "the node has refused the API key", false), from);
+      const refusal = refusalOf(error);
+      const isSpare = !members.isListed(server) && !members.isListed(from ?? "");
+      if (refusal && isSpare && rejectsClient(refusal.status, refusal.code)) {
+        return fail(server, new Failure(server, refusal.message, false), from);
       }
       outcome.refusal ??= error;
       if (call.renewal?.isFinal) return void failed.add(server);
@@ -103,7 +102,7 @@ export async function pursue<T>(
 
   open.set(addressOf(first), visit(first));
   if (call.renewal?.isFinal) {
-    void members.probeSpares(); // for the next renewal
+    void members.probeSpares(MIN_PAUSE_MS); // for the next renewal
     for (const server of finder.order) send(server);
   }
   while (open.size > 0) await Promise.all(open.values());

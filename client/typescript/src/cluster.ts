@@ -142,7 +142,7 @@ export class Cluster {
     this.finder.members.learn(server, response);
     if (status === 200) return { response, identity };
 
-    const problem = fields(await readJson(server, response));
+    const problem = fields(await this.pin.read(server, response));
     if (status === 421 && !wasSettled) return this.open(server, request, signal); // after the vote
     const code = text(problem.code);
     const detail = this.transport.redact(text(problem.detail)) || code;

@@ -12,7 +12,7 @@ import { now, sleep, waitFor } from "./time.js";
 import type { Transport } from "./transport.js";
 
 /** The least time between two probes of a client, and the most between two probes for a call. */
-const MIN_PAUSE_MS = 100;
+export const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 1000;
 
 export interface Leader {

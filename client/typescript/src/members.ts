@@ -6,6 +6,7 @@
 // successful probe until it fails, refuses the key, or is left idle. The races:
 //
 //   - A spare fails after a call has obtained the order. The call checks each server when it is due.
+//   - A probe is lost. The next probe does not wait for its timeout, so several may be in flight.
 //   - A member leaves during its probe. The result is ignored, because the address is not a spare.
 //   - A response arrives just after a failure. The spare is in use until its next request fails.
 //   - A list of members is outdated. The next list corrects it.
@@ -15,7 +16,7 @@ import { addressOf, type Resolver } from "./resolver.js";
 import { now } from "./time.js";
 import type { HttpResponse } from "./transport.js";
 
-/** The time between two probes of a spare. */
+/** The time between two probes of a spare, unless a lease is close to its deadline. */
 export const SPARE_PAUSE_MS = 1000;
 /** How long an idle spare stays in use, so that a probe does not count in the next outage. */
 const SPARE_LIFETIME_MS = 2000;
@@ -32,7 +33,9 @@ export class Members {
   constructor(
     private readonly resolver: Resolver,
     private readonly pin: Pin,
-  ) {}
+  ) {
+    pin.spares = () => [...this.#spares.keys()];
+  }
 
   /** The listed servers and all spares. */
   get known(): string[] {
@@ -59,13 +62,15 @@ export class Members {
   }
 
   /** Starts the probes that are due. The result resolves when they have ended. */
-  probeSpares(): Promise<unknown> {
+  probeSpares(pauseMs = SPARE_PAUSE_MS): Promise<unknown> {
     const probes = [];
     for (const [server, probedAt] of this.#spares) {
-      const heardAt = this.pin.memberAt.get(server) ?? -Infinity;
-      if (now() - Math.max(probedAt, heardAt) < SPARE_PAUSE_MS) continue;
+      const heardAt = this.pin.memberAt.get(server);
+      const isIdle =
+        heardAt === undefined || (server !== this.servedLast && now() - heardAt >= SPARE_PAUSE_MS);
+      if (!isIdle || now() - probedAt < pauseMs) continue;
       this.#spares.set(server, now());
-      probes.push(this.pin.probe(server));
+      probes.push(this.pin.get(server, "/livez"));
     }
     return Promise.allSettled(probes);
   }

@@ -9,10 +9,11 @@
 // a vote, and it continues after they have given up.
 
 import { addressOf, type Resolver } from "./resolver.js";
-import { readJson, redirectOf } from "./response.js";
+import { fields, readJson, redirectOf, rejectsClient } from "./response.js";
 import { now, onAbort, Scope, waitFor } from "./time.js";
 import { Failure, type HttpRequest, type HttpResponse, type Transport } from "./transport.js";
 
+export const LATE_MS = 300;
 export const PROBE_TIMEOUT_MS = 2000;
 /** How long a vote waits for the first lookups of the listed names. */
 const LOOKUP_WAIT_MS = 1000;
@@ -57,6 +58,8 @@ export class Pin {
   problem = "no server has responded";
   /** When each server last responded as a member, unless it has failed since; see members.ts. */
   readonly memberAt = new Map<string, number>();
+  /** Returns the spares. They can vote only for the life in use, so that the client stays there. */
+  spares = (): string[] => [];
   #hasVoted = false;
   #vote: Promise<void> | undefined;
   readonly #probes = new Map<string, Promise<Probed>>();
@@ -98,15 +101,23 @@ export class Pin {
 
   /** Is like `Transport.send`, and records the result in `memberAt`. */
   async send(server: string, request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    const [begun, heardAt] = [now(), this.memberAt.get(server)];
     const response = await this.transport.send(server, request, signal).catch((error: unknown) => {
-      if (!signal.aborted) this.memberAt.delete(server);
+      const wasSilent = this.memberAt.get(server) === heardAt && now() - begun >= LATE_MS;
+      if (!signal.aborted || wasSilent) this.memberAt.delete(server);
       throw error;
     });
-    // A refusal of a probe, such as tls_required, also names the cluster.
-    const isRefused = request.path === "/livez" ? response.status !== 200 : response.status === 401;
-    if (this.isOwn(response) && !isRefused) this.memberAt.set(server, now());
+    const isFailedProbe = request.path === "/livez" && response.status !== 200;
+    if (this.isOwn(response) && !isFailedProbe) this.memberAt.set(server, now());
     else this.memberAt.delete(server);
     return response;
+  }
+
+  /** Is like `readJson`, and records a refusal of this client in `memberAt`. */
+  async read(server: string, response: HttpResponse): Promise<unknown> {
+    const json = await readJson(server, response);
+    if (rejectsClient(response.status, fields(json).code)) this.memberAt.delete(server);
+    return json;
   }
 
   /** Returns the identity of a response that may be used, and otherwise rejects with a Failure. */
@@ -136,18 +147,21 @@ export class Pin {
     return identity;
   }
 
-  /** Sends a GET, or joins the same request if it is in flight. It rejects with a Failure. */
+  /** Sends a GET. It rejects with a Failure. */
+  async get(server: string, path: string): Promise<Probed> {
+    const begun = now();
+    using scope = new Scope([this.stopped], begun + PROBE_TIMEOUT_MS);
+    onAbort(scope.signal, () => this.transport.closeIdleIfSilent(server, begun));
+    const headers = this.#hasVoted ? {} : this.headers;
+    const response = await this.send(server, { path, headers }, scope.signal);
+    return { ...response, json: await this.read(server, response) };
+  }
+
+  /** Is like `get`, but joins the same request if it is in flight. */
   probe(server: string, path = "/livez"): Promise<Probed> {
     const key = server + path;
-    const send = async () => {
-      const begun = now();
-      using scope = new Scope([this.stopped], begun + PROBE_TIMEOUT_MS);
-      onAbort(scope.signal, () => this.transport.closeIdleIfSilent(server, begun));
-      const headers = this.#hasVoted ? {} : this.headers;
-      const response = await this.send(server, { path, headers }, scope.signal);
-      return { ...response, json: await readJson(server, response) };
-    };
-    const probe = this.#probes.get(key) ?? send().finally(() => this.#probes.delete(key));
+    const send = () => this.get(server, path).finally(() => this.#probes.delete(key));
+    const probe = this.#probes.get(key) ?? send();
     this.#probes.set(key, probe);
     return probe;
   }
@@ -169,14 +183,16 @@ export class Pin {
     const { servers } = this.resolver;
     const unheard = new Set(servers.map((server) => new URL(server).origin));
     using vote = new Scope([this.stopped]);
-    const ballots = servers.map(async (server) => {
+    const voters = [...servers, ...this.spares()];
+    const ballots = voters.map(async (server) => {
       try {
         const identity = memberOf(server, await this.probe(server));
         if (this.isForeign(identity)) throw new Error(`${server}: belongs to another cluster`);
+        if (!servers.includes(server) && identity.life !== this.identity?.life) return;
         const key = `${identity.cluster} ${identity.life}`;
         const candidate = candidates.get(key) ?? { identity, servers: [] };
         candidates.set(key, candidate);
-        if (candidate.servers.push(server) > servers.length / 2) vote.abort();
+        if (candidate.servers.push(server) > voters.length / 2) vote.abort();
         unheard.delete(new URL(server).origin);
         // A move to another life ends all leases, so only the first vote is hurried.
         if (unheard.size === 0 && !this.identity) vote.after(GRACE_MS, () => vote.abort());

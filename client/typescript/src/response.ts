@@ -68,6 +68,14 @@ export function refusalOf(error: unknown): Refusal | undefined {
   return error instanceof Error && error.cause instanceof Refusal ? error.cause : undefined;
 }
 
+/**
+ * Reports whether a server has refused the key or the lack of TLS. At a spare, that is only a
+ * failure, because a listed server may be a proxy that adds the key or TLS.
+ */
+export function rejectsClient(status: number, code: unknown): boolean {
+  return status === 401 || code === "tls_required";
+}
+
 /** Reports whether an error code of the server means that a grant has ended. */
 export function isLoss(code: unknown): boolean {
   return code === "lease_lost" || code === "not_holder" || code === "request_ended";

@@ -14,10 +14,10 @@
 //   - A check is late, and another server leads. The request then waits at both (see attempts.ts).
 
 import * as api from "./api.js";
-import { type Expect, LATE_MS } from "./attempts.js";
+import type { Expect } from "./attempts.js";
 import type { Call } from "./call.js";
 import { ATTEMPT_TIMEOUT_MS, type Reply } from "./cluster.js";
-import { identityOf, PROBE_TIMEOUT_MS } from "./pin.js";
+import { identityOf, LATE_MS, PROBE_TIMEOUT_MS } from "./pin.js";
 import { count } from "./response.js";
 import type { Session } from "./session.js";
 import { now, onAbort, Scope, sleep, waitFor } from "./time.js";
@@ -124,16 +124,18 @@ export class Checker {
     this.#giveTurns().then(onIdle, onIdle);
   }
 
-  /** Rejects when the server is silent or belongs to another cluster, or when the signal aborts. */
+  /** Rejects when the server is silent or is not a member, or when the signal aborts. */
   async monitor(waiter: Waiter, signal: AbortSignal, expect: Expect): Promise<never> {
+    const { pin, finder } = this.session.cluster;
     this.#waiters.add(waiter);
     onAbort(signal, () => this.#waiters.delete(waiter));
     await sleep(LATE_MS, signal);
     for (;;) {
       const response = await expect(this.#check());
-      if (response && identityOf(response)) {
-        await this.session.cluster.pin.check(this.server, response, signal);
-        this.session.cluster.finder.members.learn(this.server, response);
+      // A listed server may be a proxy, whose responses name no cluster.
+      if (response && (identityOf(response) || !finder.members.isListed(this.server))) {
+        await pin.check(this.server, response, signal);
+        finder.members.learn(this.server, response);
       }
       await sleep(this.#untilNext(INTERVAL_MS), signal);
     }

@@ -5,6 +5,7 @@ import { test, type TestContext } from "node:test";
 import { Denied, Unavailable } from "../src/index.js";
 import { type Fate, problem, World } from "./fake.js";
 
+const requiresTls = problem(400, "tls_required");
 const nonMembers: Record<string, Fate> = {
   silent: "silence",
   broken: "reset",
@@ -43,7 +44,6 @@ class Layout extends World {
 }
 
 for (const [kind, fate] of Object.entries({ ...nonMembers, dead: "refuse" as const })) {
-  if (kind === "in another life") continue; // the listed servers decide about a restore
   test(`a holder survives if its only server is ${kind}`, async (t) => {
     const world = new Layout(t);
     const lease = await world.settle(world.client.acquire("job"));
@@ -85,6 +85,41 @@ test("a spare loses the key when its stream ends", async (t) => {
   assert.equal(world.keysAt("b"), 1);
 });
 
+test("a holder survives lost probes", async (t) => {
+  const world = new Layout(t);
+  const lease = await world.settle(world.client.acquire("job", { ttlMs: 1500 }));
+  world.put({ e: "refuse", a: "silence", b: "silence", c: "silence" });
+  await world.advance(700);
+  assert.ok(world.of("livez").length > 0);
+  world.put({ e: "refuse" });
+  await world.advance(5000);
+  lease.check();
+});
+
+test("a silent spare loses the key even if calls end before their attempts", async (t) => {
+  const world = new Layout(t);
+  await world.read();
+  world.put({ e: "refuse", a: "refuse", c: "refuse" });
+  await world.read();
+  world.put({ ...world.hosts, b: "silence" });
+  for (let i = 0; i < 3; i++) {
+    const caller = new AbortController();
+    setTimeout(() => caller.abort(), 1000);
+    await assert.rejects(world.settle(world.client.get("job", { signal: caller.signal })));
+  }
+  assert.equal(world.keysAt("b"), 1);
+});
+
+test("a waiter leaves an address that a stranger has taken", async (t) => {
+  const world = new Layout(t);
+  world.rule = ({ host, op, at }) => {
+    if (host !== "b") return at === 0 ? redirectToB : undefined;
+    return op === "acquire" ? "silence" : nonMembers["a stranger"]; // the wait's connection stays open
+  };
+  await world.settle(world.client.acquire("job", { waitMs: 30_000 }));
+  assert.equal(world.keysAt("b"), 2); // the acquire and the first check
+});
+
 test("spares get nothing while the listed server serves", async (t) => {
   const world = new Layout(t);
   await world.settle(world.client.acquire("job"));
@@ -101,7 +136,6 @@ test("the members that a gateway names are not spares", async (t) => {
   assert.ok(world.sent.every(({ host }) => host === "e"));
 });
 
-const requiresTls = problem(400, "tls_required");
 for (const [kind, fate] of Object.entries({ ...nonMembers, "behind TLS": requiresTls })) {
   test(`a spare that is ${kind} gets only rare probes without the key`, async (t) => {
     const world = new Layout(t);
@@ -115,7 +149,7 @@ for (const [kind, fate] of Object.entries({ ...nonMembers, "behind TLS": require
   });
 }
 
-for (const [kind, fate] of Object.entries(nonMembers)) {
+for (const [kind, fate] of Object.entries({ ...nonMembers, "TLS-only": requiresTls })) {
   test(`a spare that becomes ${kind} loses the key at its first failure`, async (t) => {
     const world = new Layout(t);
     await world.read();

@@ -22,13 +22,24 @@ from urllib.parse import urljoin, urlsplit
 
 from .config import Config, parse_server
 from .errors import Failure, OutcomeUnknown, OutcomeUnknownAndUnavailable, Unavailable, field
-from .exchange import ATTEMPT_TIMEOUT, LIVEZ, PROBE_TIMEOUT, STATUS, Link, Request, Response, Retry, Unserved
+from .exchange import (
+    ATTEMPT_TIMEOUT,
+    LATE_AFTER,
+    LIVEZ,
+    PROBE_TIMEOUT,
+    STATUS,
+    Link,
+    Request,
+    Response,
+    Retry,
+    Unserved,
+    rejects_client,
+)
 from .holdings import Holdings
-from .servers import KEY_REFUSED, Servers
+from .servers import Servers
 from .tasks import Tasks, backoff, discard, first_of, now, timeout_at
 from .transport import URL, Transport
 
-LATE_AFTER = 0.3
 MIN_PROBE_PAUSE, MAX_PROBE_PAUSE = 0.1, 1.0
 CHECK_INTERVAL = 2.0  # with PROBE_TIMEOUT, less than the 5 s for which the next leader keeps a position in the queue
 MIN_CHECK_INTERVAL = 0.1
@@ -249,6 +260,7 @@ class Search:
                     return response
             except Failure as failure:
                 self._servers.demote(server)
+                self._servers.probe_spares(self._request.patience())
                 self._note(server, str(failure))
         for helper in self._helpers:
             discard(helper)
@@ -284,8 +296,9 @@ class Search:
             response = await self._visit(attempt)
         if response.status == 307:
             raise Failure("redirected twice")
-        if response.status == 401 and not any(map(self._servers.is_configured, (first, attempt.url.server))):
-            raise Failure(KEY_REFUSED)
+        is_spare = not any(map(self._servers.is_configured, (first, attempt.url.server)))
+        if is_spare and rejects_client(response.status, response.body):
+            raise Failure(field(response.body, "detail", response.code))
         return response
 
     async def _visit(self, attempt: Attempt) -> Response:
@@ -323,7 +336,7 @@ class Search:
                 continue
             cluster.link.close_idle_if_silent(server, since)
             silence = now() - cluster.link.heard_at.get(server, -math.inf)
-            self._servers.probe_spares()
+            self._servers.probe_spares(self._request.patience())
             if silence > UNREACHABLE_AFTER and not self._servers.is_configured(server):  # it may be behind a balancer
                 self._join(*self._servers.in_use())
             else:
@@ -350,6 +363,7 @@ class Search:
             with suppress(TimeoutError):
                 async with asyncio.timeout(self._request.patience()):
                     for failures in itertools.count():
+                        self._servers.probe_spares(self._request.patience())
                         for server in self._servers.in_use():
                             if server not in self._deferring:
                                 self._join(server)

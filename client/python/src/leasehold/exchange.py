@@ -26,6 +26,7 @@ from .errors import Failure, field, refusal
 from .tasks import Tasks, backoff, first_of, now
 from .transport import URL, Incoming, Transport
 
+LATE_AFTER = 0.3
 ATTEMPT_TIMEOUT = 3.0
 PROBE_TIMEOUT = 2.0
 VOTE_GRACE = 1.0  # how long the first vote waits for further addresses of the listed names
@@ -127,6 +128,7 @@ class Link:
         self.member_at: dict[str, float] = {}  # likewise, but only as a member, and unless it has failed since
         self.sent_at = 0.0  # when the latest request began
         self.on_members: Callable[[str, str], None] = lambda server, members: None
+        self.spares: Callable[[], list[str]] = list
         self.resolver = transport.resolver
         self._config = config
         self._transport = transport
@@ -140,7 +142,7 @@ class Link:
         sent_at = now()
         try:
             async with time_limit(limit), self.open(url, request) as incoming:
-                body = await self.read(incoming)
+                body = await self.read(url.server, incoming)
         except Failure:
             self.close_idle_if_silent(url.server, sent_at)
             raise
@@ -164,9 +166,11 @@ class Link:
         if self.heard_at.get(server, -math.inf) < since:
             self._transport.close_idle(server)
 
-    async def read(self, incoming: Incoming) -> Any:
+    async def read(self, server: str, incoming: Incoming) -> Any:
         """Read a body. Its `detail` becomes part of errors, so the key is removed in case a proxy has echoed it."""
         body = await read_json(incoming)
+        if rejects_client(incoming.status, body):
+            self.member_at.pop(server, None)
         if self._config.key and (detail := field(body, "detail", "")):
             body["detail"] = detail.replace(self._config.key, "<key>")
         return body
@@ -199,7 +203,7 @@ class Link:
             request.early -= early  # the cluster itself has responded
             self._report_members(server, incoming)
             if incoming.status >= 500 or incoming.status == 408:
-                raise _failure(request, incoming.status, await self.read(incoming))
+                raise _failure(request, incoming.status, await self.read(server, incoming))
             yield incoming
 
     @asynccontextmanager
@@ -207,18 +211,22 @@ class Link:
         self, url: URL, headers: dict[str, str], body: bytes | None = None, on_send: Callable[[], None] = lambda: None
     ) -> AsyncIterator[Incoming]:
         """Send a request, and record in `member_at` whether the result entitles a spare to further requests."""
+        server, begun, heard_at = url.server, now(), self.member_at.get(url.server)
         try:
             async with self._transport.open(url, headers, body, on_send) as incoming:
-                # A refusal of a probe, such as tls_required, also names the cluster.
-                is_refused = incoming.status == 401 or (url.target == LIVEZ and incoming.status != 200)
-                if self._is_own(incoming) and not is_refused:
-                    self.member_at[url.server] = now()
+                if self._is_own(incoming) and (url.target != LIVEZ or incoming.status == 200):
+                    self.member_at[server] = now()
                 else:
-                    self.member_at.pop(url.server, None)
+                    self.member_at.pop(server, None)
                 yield incoming
-        except Failure as failure:
-            if not isinstance(failure, Unserved):
-                self.member_at.pop(url.server, None)
+        except Unserved:
+            raise
+        except Failure:
+            self.member_at.pop(server, None)
+            raise
+        except asyncio.CancelledError:
+            if self.member_at.get(server) == heard_at and now() - begun >= LATE_AFTER:  # the server has been silent
+                self.member_at.pop(server, None)
             raise
 
     def _is_own(self, incoming: Incoming) -> bool:
@@ -229,7 +237,7 @@ class Link:
         self.sent_at = now()
         headers = {"X-Leasehold-Key": self._config.key} if self._config.key and server not in self.foreign else {}
         async with time_limit(PROBE_TIMEOUT), self._send(URL(server, "/v1/cluster"), headers) as incoming:
-            await read_json(incoming)
+            await self.read(server, incoming)
         if server not in self.member_at:
             raise Failure("the server has not responded as a member")
         return self._report_members(server, incoming)
@@ -245,7 +253,7 @@ class Link:
         status, seen = incoming.status, Identity.of(incoming.headers)
         if status == 421:
             request.on_turned_away()
-            await self.read(incoming)  # keeps the connection usable
+            await self.read(server, incoming)  # keeps the connection usable
             if not lists_servers:
                 raise Failure("the node belongs to another cluster")
             await self.await_pin()
@@ -311,24 +319,30 @@ class Link:
         return self._voting
 
     async def _vote(self) -> str:
-        """Pin the identity of most servers, or return why not. Once a cluster is pinned, only its nodes count."""
+        """Pin the identity of most servers, or return why not. Once a cluster is pinned, only its nodes count.
+
+        A spare can vote only for the pinned life, which keeps the client from leaving a life that still serves.
+        """
         limit = min(PROBE_TIMEOUT, self._config.timeout / 2)
         grace = limit if self.identity.cluster else min(VOTE_GRACE, limit / 2)  # a move to another life is not hurried
         unknown = [name for name in self._config.servers if not self.resolver.knows(name)]
         with suppress(TimeoutError):
             async with asyncio.timeout(grace):  # each address of a name has a vote
                 await asyncio.gather(*(self.resolver.resolve(name) for name in unknown), return_exceptions=True)
+        spares = self.spares()
         votes: dict[str, Identity] = {}
         failures: list[str] = []
         ranking: list[tuple[Identity, int]] = []
 
         async def ask(server: str) -> None:
             try:
-                votes[server] = await self.identify(server, limit)
+                vote = await self.identify(server, limit)
+                if vote == self.identity or server not in spares:
+                    votes[server] = vote
             except Failure as failure:
                 failures.append(f"{server}: {failure}")
 
-        pending = [self._tasks.spawn(ask(server)) for server in self._voters()]
+        pending = [self._tasks.spawn(ask(server)) for server in self._voters() + spares]
         end = math.inf
         while pending and now() < end:
             await first_of(pending, end)
@@ -350,6 +364,14 @@ class Link:
         if pinned.cluster and pinned != self.identity:
             self._on_restore()
         return ""
+
+
+def rejects_client(status: int, problem: Any) -> bool:
+    """Report whether a server has refused the key or the lack of TLS.
+
+    At a spare, that is only a failure, because a configured server may be a proxy that adds the key or TLS.
+    """
+    return status == 401 or field(problem, "code", "") == "tls_required"
 
 
 def _failure(request: Request, status: int, problem: Any) -> Unserved:

@@ -5,6 +5,7 @@ It may be unreachable from here, require TLS, or belong to a stranger by now. So
 and only while a server fails or is late. It is in use from a successful probe until it fails, refuses the key, or is
 left idle. `Link` records every response and failure. These races are possible:
 
+* A probe is lost. The next probe does not wait for its timeout, so several may be in flight.
 * A member leaves during its probe. The result is ignored, because the address is no longer in the order.
 * A response arrives just after a failure. The spare is in use again, until its next request fails.
 * A list of members is outdated. The next list corrects it.
@@ -21,11 +22,9 @@ from .errors import Failure
 from .exchange import PROBE_TIMEOUT, Link
 from .tasks import Tasks, now
 
-SPARE_PAUSE = 1.0  # between two probes of a spare
+SPARE_PAUSE = 1.0  # between two probes of a spare, unless a lease is close to its deadline
 SPARE_LIFETIME = 2.0  # how long an idle spare stays in use, so that a probe does not count in the next outage
 MAX_SPARES = 16
-# A 401 from a spare is only a failure of that spare, because a configured server may be a proxy that adds the key.
-KEY_REFUSED = "the node has refused the API key"
 MAX_QUIET = 5.0  # the longest time without a request while the client holds a lease or watches
 
 
@@ -42,7 +41,7 @@ class Servers:
         self._announced = ""  # the latest list of members
         self._probes: dict[str, tuple[float, asyncio.Task[None]]] = {}  # the latest for each spare, with its start
         self._polling: asyncio.Task[None] | None = None
-        link.on_members = self._learn_members
+        link.on_members, link.spares = self._learn_members, self._spares
 
     def is_configured(self, server: str) -> bool:
         return _name(server) in self._configured
@@ -55,6 +54,9 @@ class Servers:
         self._order = list(dict.fromkeys(kept + current))
         return sorted(filter(self._uses, self._order), key=lambda server: server in self._link.foreign)
 
+    def _spares(self) -> list[str]:
+        return [server for server in self._order if not self.is_configured(server)]
+
     def _uses(self, server: str) -> bool:
         if self.is_configured(server):
             return True
@@ -65,7 +67,7 @@ class Servers:
         """Try a server that has served a request first from now on."""
         self._served_last = server
         self._order = list(dict.fromkeys([server, *self._order]))
-        for forgotten in [other for other in self._order if not self.is_configured(other)][MAX_SPARES:]:
+        for forgotten in self._spares()[MAX_SPARES:]:
             self._order.remove(forgotten)
 
     def demote(self, server: str) -> None:
@@ -73,15 +75,15 @@ class Servers:
         if server == self._served_last:
             self._served_last = ""
         self._order.sort(key=lambda other: other == server)
-        self.probe_spares()
 
-    def probe_spares(self) -> None:
-        """Start the probes that are due."""
+    def probe_spares(self, patience: float = math.inf) -> None:
+        """Start the probes that are due. `patience` is how long the request that needs a spare can wait."""
         self._probes = {server: probe for server, probe in self._probes.items() if server in self._order}
-        for server in self._order:
-            begun, task = self._probes.get(server, (-math.inf, None))
-            is_due = now() - max(begun, self._link.member_at.get(server, -math.inf)) >= SPARE_PAUSE
-            if is_due and not self.is_configured(server) and (task is None or task.done()):
+        for server in self._spares():
+            heard_at = self._link.member_at.get(server)
+            is_idle = heard_at is None or (server != self._served_last and now() - heard_at >= SPARE_PAUSE)
+            begun, _ = self._probes.get(server, (-math.inf, None))
+            if is_idle and now() - begun >= min(SPARE_PAUSE, patience):
                 self._probes[server] = now(), self._tasks.spawn(self._probe(server))
 
     async def _probe(self, server: str) -> None:
@@ -121,6 +123,7 @@ class Servers:
                     return True
             except Failure:
                 self.demote(server)
+                self.probe_spares()
         return False
 
 

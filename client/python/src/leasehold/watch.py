@@ -13,8 +13,7 @@ from urllib.parse import urlencode
 from .cluster import Attempt, Caller, Cluster, Search
 from .config import split_slot
 from .errors import Compacted, Failure, field, refusal
-from .exchange import Identity, Request, Response, parse_json, time_limit
-from .servers import KEY_REFUSED
+from .exchange import Identity, Request, Response, parse_json, rejects_client, time_limit
 from .tasks import backoff, now
 from .transport import URL
 
@@ -215,10 +214,9 @@ class Watch:
         async with time_limit(HEARTBEAT_TIMEOUT) as timer, self._cluster.link.open(url, request) as incoming:
             self._check_life()
             if incoming.status != 200:
-                problem = await self._cluster.link.read(incoming)
-                if incoming.status == 401 and not self._cluster.servers.is_configured(server):
-                    raise Failure(KEY_REFUSED)
-                if incoming.status in (400, 401, 403, 410) and field(problem, "code", ""):
+                problem = await self._cluster.link.read(server, incoming)
+                is_final = self._cluster.servers.is_configured(server) or not rejects_client(incoming.status, problem)
+                if incoming.status in (400, 401, 403, 410) and field(problem, "code", "") and is_final:
                     raise refusal(incoming.status, problem)
                 raise Failure(field(problem, "detail", f"the response has the status {incoming.status}"))
             self._search.end_others()
