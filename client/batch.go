@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"math"
 	"net/http"
 	"runtime"
@@ -263,18 +264,20 @@ func (b *batcher) send(ctx context.Context, s *batchRequest, end func()) {
 	defer s.cancel()
 	defer end()
 	o := b.api.exchange(ctx, b.server, b.target, encodeBatch(s.calls))
-	isRefused := o.err == nil && o.status >= 400 && o.status <= 499 && o.status != http.StatusTooManyRequests
-	mayServeCalls := b.api.servers.isGiven(b.server) || o.isFromNode() && !o.rejectsClient()
-	if isRefused && mayServeCalls {
+	if o.err == nil && o.status >= 400 && o.status <= 499 && o.status != http.StatusTooManyRequests {
 		// The server or a proxy does not support batches, or one call is invalid and must not make
 		// the others fail. The batch had no effect, so each call is sent alone.
 		b.mu.Lock()
 		b.unbatchedUntil = time.Now().Add(unbatchedFor)
 		b.mu.Unlock()
-		for _, call := range s.calls {
-			call.turn <- turn{sent: func() {}}
+		if b.api.servers.isGiven(b.server) || o.isFromNode() && !o.rejectsClient() {
+			for _, call := range s.calls {
+				call.turn <- turn{sent: func() {}}
+			}
+			return
 		}
-		return
+		// The address has lost the key, so the calls must reach it through a redirect or after a probe.
+		o = outcome{verdict: noEffect, err: unreachable(b.server, fmt.Errorf("a batch was refused with the status %d", o.status))}
 	}
 	each := o.split(s.calls)
 	for i, call := range s.calls {

@@ -130,7 +130,9 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 				next.Reset(min(wait, h.probePause(time.Since(begun))))
 				continue
 			}
-			h.api.probeSpares(&h.request)
+			if askAll || !h.request.isFinalRenewal() { // each final renewal sends one probe, like one copy
+				h.api.probeSpares(&h.request)
+			}
 			switch {
 			case askAll:
 				askAll = false

@@ -233,7 +233,7 @@ func (api *API) linkLocked(server string) *link {
 // watchForSilence closes the idle connections of hc if a request is late, and its server has sent no
 // response at all in the meantime. A load balancer or NAT may have forgotten these connections, and
 // every retry would take another of them. The caller must pass the response, if any, to ended,
-// which reports whether the server has been silent for at least hedgeAfter.
+// which reports whether the server has been silent for at least maxSilence.
 func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Client, r request) (ended func(response) bool) {
 	api.mu.Lock()
 	defer api.mu.Unlock()
@@ -260,7 +260,7 @@ func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Cli
 			l.responses++
 			l.idle++
 		}
-		return l.responses == before && time.Since(begun) >= hedgeAfter
+		return l.responses == before && time.Since(begun) >= maxSilence
 	}
 }
 

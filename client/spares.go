@@ -33,6 +33,9 @@ const (
 	// spareLifetime is how long an idle spare stays in use. Without this limit, the probes of one outage
 	// would still count in the next outage. The leader and the server that has served last are not idle.
 	spareLifetime = 2 * time.Second
+	// maxSilence is how long a cancelled request must have waited at a silent spare to count as a failure.
+	// A caller that gives up sooner may merely be too impatient for a slow link.
+	maxSilence = 2 * time.Second
 )
 
 // spare is what the client knows about a member that is not given. The mutex of the serverList guards it.

@@ -240,7 +240,7 @@ func TestSpares_LoseTheKeyAtTheirFirstFailure(t *testing.T) {
 			mustRead(t, c)
 			l.put(server, "b:1")
 			for range 3 { // the calls end before their attempts time out
-				if _, err := c.API().Lease(within(t, time.Second), "x", ""); !errors.Is(err, ErrUnavailable) && name == "requires TLS" {
+				if _, err := c.API().Lease(within(t, 2500*time.Millisecond), "x", ""); !errors.Is(err, ErrUnavailable) && name == "requires TLS" {
 					t.Errorf("%s: Lease returned %v, want ErrUnavailable", name, err)
 				}
 			}
@@ -313,13 +313,47 @@ func TestSpares_WaiterLeavesAnAddressThatAStrangerHasTaken(t *testing.T) {
 		l := newLayout()
 		l.put(asMember(followerOf("http://b:1")), entry)
 		l.put(func(r *http.Request) (*http.Response, error) {
-			l.put(nil, entry)
+			if r.URL.Path == "/v1/acquire" {
+				return hang(r)
+			}
+			l.put(nil, entry) // after the first check
 			l.put(stranger, "b:1")
-			return hang(r)
+			return asMember(respond(http.StatusOK, `[{"state":"queued"}]`))(r)
 		}, "b:1")
 		_, err := l.client(t, Config{Key: "secret"}).Acquire(within(t, 5*time.Second), "x", AcquireOptions{Wait: time.Minute})
 		if n := l.count("b:1", "KEY"); err != nil || n != 1 {
 			t.Errorf("Acquire returned %v after sending the key to the stranger %d times, want nil and 1", err, n)
+		}
+	})
+}
+
+func TestSpares_WaiterStaysBehindAnAnonymousProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		l.put(asMember(followerOf("http://b:1")), entry)
+		l.put(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/acquire" {
+				return hang(r)
+			}
+			return stranger(r)
+		}, "b:1")
+		_, _ = l.client(t, Config{}).API().Acquire(within(t, 30*time.Second), wire.AcquireRequest{Name: "x", Holder: "h", TTLMillis: 1000, WaitMillis: 60_000})
+		if n := l.count("b:1", "/v1/acquire"); n != 1 {
+			t.Errorf("the acquire was sent %d times, want once", n)
+		}
+	})
+}
+
+func TestSpares_ImpatientCallsDoNotEndTheUseOfASlowSpare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		c := l.client(t, Config{Key: "secret"})
+		mustRead(t, c)
+		l.put(refuse, entry, "a:1", "c:1")
+		mustRead(t, c)
+		l.put(hang, "b:1")
+		if _, _ = c.API().Lease(within(t, time.Second), "x", ""); !c.api.servers.uses("http://b:1") {
+			t.Error("the spare is no longer in use")
 		}
 	})
 }
@@ -336,7 +370,9 @@ func TestSpares_BatchIsNotRepeatedAtAStranger(t *testing.T) {
 			return stranger(r)
 		}, "b:1")
 		inParallel(10, strings.Split("0123456789", ""), func(name string) {
-			_, _ = c.API().Acquire(t.Context(), wire.AcquireRequest{Name: name, Holder: "h", TTLMillis: 1000})
+			if _, err := c.API().Acquire(t.Context(), wire.AcquireRequest{Name: name, Holder: "h", TTLMillis: 1000}); err != nil {
+				t.Errorf("Acquire returned %v, want a grant from another server", err)
+			}
 		})
 		if batches, all := l.count("b:1", batchPath), l.count("b:1", "KEY"); batches == 0 || all > 5 {
 			t.Errorf("the stranger has received the key %d times, including %d batches; want at most 5, and some", all, batches)
@@ -404,12 +440,11 @@ func TestSpares_RefusedKeyEndsNoCallAndNoWatch(t *testing.T) {
 		ended := startWatch(t, c)
 		time.Sleep(streamLifetime - time.Second)
 		l.put(refuse, entry)
-		time.AfterFunc(5*time.Second, func() {
-			if l.count("/v1/events") == l.count(entry, "/v1/events") {
-				t.Error("the watch has not tried a spare")
-			}
-			l.put(addsKey, entry)
-		})
+		time.Sleep(3 * time.Second)
+		if l.count("/v1/events") == l.count(entry, "/v1/events") {
+			t.Error("the watch has not tried a spare")
+		}
+		time.AfterFunc(3*time.Second, func() { l.put(addsKey, entry) })
 		mustRead(t, c)
 		select {
 		case err := <-ended:

@@ -42,16 +42,17 @@ type healthCheck struct {
 	done  chan struct{}
 
 	// These fields are set before done is closed.
-	passed  bool
-	term    uint64   // 0 unless the server has served the lookup
-	missing *request // the request that was looked up, if it is not queued
+	passed      bool
+	isAnonymous bool     // a proxy or a stranger has responded
+	term        uint64   // 0 unless the server has served the lookup
+	missing     *request // the request that was looked up, if it is not queued
 }
 
 // monitor returns errUnhealthy or errInDoubt as the checks of a server require, or nil when ctx ends.
 func (api *API) monitor(ctx context.Context, server string, r request) error {
 	defer api.addWaiter(server, &r)()
 	sent := time.Now()
-	since, term := sent, uint64(0)
+	since, term, wasNode := sent, uint64(0), false
 	r.waitState.lateAt.Store(new(sent.Add(hedgeAfter + minProbePause)))
 	for due := sent.Add(hedgeAfter); sleep(ctx, time.Until(due)); {
 		check := api.joinHealthCheck(server, since)
@@ -63,11 +64,14 @@ func (api *API) monitor(ctx context.Context, server string, r request) error {
 		switch {
 		case !check.passed:
 			return errUnhealthy
+		case wasNode && check.isAnonymous && !api.servers.isGiven(server):
+			return errUnhealthy // a stranger has taken the address
 		case term != 0 && check.term > term:
 			return errInDoubt
 		case check.missing == &r && check.begun.Sub(sent) >= queueingTime:
 			return errInDoubt
 		}
+		wasNode = !check.isAnonymous
 		since, due, term = check.begun, check.next, max(term, check.term)
 		r.waitState.lateAt.Store(new(since.Add(healthInterval + hedgeAfter)))
 	}
@@ -102,8 +106,7 @@ func (api *API) joinHealthCheck(server string, since time.Time) *healthCheck {
 	return l.health
 }
 
-// runHealthCheck looks up a waiting request. Any response passes, unless it comes from another cluster, or
-// from another program at an address that is not given.
+// runHealthCheck looks up a waiting request. Any response passes, unless it comes from another cluster.
 func (api *API) runHealthCheck(shared context.Context, server string, r *request, check *healthCheck, isGateway bool) {
 	defer close(check.done)
 	ctx, cancel := context.WithTimeout(shared, healthTimeout)
@@ -117,8 +120,8 @@ func (api *API) runHealthCheck(shared context.Context, server string, r *request
 		defer cancel()
 		o = api.exchange(ctx, server, server+"/livez", keyless("/livez"))
 	}
-	responds := o.err == nil && (o.isFromNode() || api.servers.isGiven(server))
-	check.passed = responds || shared.Err() != nil // Close does not end a wait
+	check.isAnonymous = o.err == nil && !o.isFromNode()
+	check.passed = o.err == nil || shared.Err() != nil // Close does not end a wait
 	var known []wire.Request
 	if o.status != http.StatusOK || json.Unmarshal(o.body, &known) != nil {
 		return

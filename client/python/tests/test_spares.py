@@ -57,7 +57,7 @@ async def heartbeats(world: World, node: str, leader: bytes = b'{"id":"a"}'):
         await asyncio.sleep(1)
 
 
-@pytest.mark.parametrize("kind", ["crashed", "silent", "stranger", "other cluster", "other life"])
+@pytest.mark.parametrize("kind", ["crashed", "silent", "stranger", "other cluster"])
 @on_fake_clock
 async def test_holder_survives_its_only_server(world: World, kind: str) -> None:
     connect(world)
@@ -76,6 +76,19 @@ async def test_holder_survives_lost_probes(world: World) -> None:
     assert world.sent("/livez")
     world.frozen.clear()
     await asyncio.sleep(5)
+    grant.check()
+
+
+@on_fake_clock
+async def test_holder_on_a_slow_link_survives_its_server_and_impatient_calls(world: World) -> None:
+    connect(world)
+    grant = await world.acquire(ttl=15)
+    world.down = set("eac")
+    for path in ("/livez", "/v1/leases", "/v1/renew-many"):
+        world.handlers[path] = lambda _: asyncio.sleep(2.2)
+    for _ in range(60):
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(read(world), 1)
     grant.check()
 
 
@@ -123,7 +136,7 @@ async def test_spare_loses_the_key_at_its_first_failure(world: World, kind: str)
     replace(world, "b", kind)
     for _ in range(3):
         with pytest.raises(TimeoutError):  # the calls end before their attempts time out
-            await asyncio.wait_for(read(world), 1)
+            await asyncio.wait_for(read(world), 2.5)
     assert keys_at(world, "b") == 1
 
 
@@ -166,9 +179,10 @@ async def test_key_that_a_spare_refuses_ends_no_call_and_no_watch(world: World) 
     watcher = watch(world)
     await read(world)
     world.down = {"e"}
+    await asyncio.sleep(3)
+    assert {sent.node for sent in world.sent("/v1/events")} > {"e"}
     with pytest.raises(Unavailable):
         await read(world)
-    assert {sent.node for sent in world.sent("/v1/events")} > {"e"}
     asyncio.get_running_loop().call_later(4, world.down.clear)
     await read(world)
     await asyncio.sleep(2)

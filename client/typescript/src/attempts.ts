@@ -13,10 +13,11 @@
 import type { Call } from "./call.js";
 import { type Finder, type Leader, MIN_PAUSE_MS } from "./finder.js";
 import { addressOf } from "./resolver.js";
-import { LATE_MS } from "./pin.js";
 import { refusalOf, rejectsClient } from "./response.js";
 import { now, Scope } from "./time.js";
 import { Failure } from "./transport.js";
+
+export const LATE_MS = 300;
 
 /** Waits for a response that should come promptly, and looks for the leader while it is late. */
 export type Expect = <T>(response: Promise<T>) => Promise<T>;

@@ -20,6 +20,8 @@ import type { HttpResponse } from "./transport.js";
 export const SPARE_PAUSE_MS = 1000;
 /** How long an idle spare stays in use, so that a probe does not count in the next outage. */
 const SPARE_LIFETIME_MS = 2000;
+/** A probe needs a new connection, and must pass wherever a request would. */
+const SPARE_TIMEOUT_MS = 5000;
 const MAX_SPARES = 16;
 
 export class Members {
@@ -33,9 +35,7 @@ export class Members {
   constructor(
     private readonly resolver: Resolver,
     private readonly pin: Pin,
-  ) {
-    pin.spares = () => [...this.#spares.keys()];
-  }
+  ) {}
 
   /** The listed servers and all spares. */
   get known(): string[] {
@@ -70,7 +70,7 @@ export class Members {
         heardAt === undefined || (server !== this.servedLast && now() - heardAt >= SPARE_PAUSE_MS);
       if (!isIdle || now() - probedAt < pauseMs) continue;
       this.#spares.set(server, now());
-      probes.push(this.pin.get(server, "/livez"));
+      probes.push(this.pin.get(server, "/livez", SPARE_TIMEOUT_MS));
     }
     return Promise.allSettled(probes);
   }

@@ -13,8 +13,9 @@ import { fields, readJson, redirectOf, rejectsClient } from "./response.js";
 import { now, onAbort, Scope, waitFor } from "./time.js";
 import { Failure, type HttpRequest, type HttpResponse, type Transport } from "./transport.js";
 
-export const LATE_MS = 300;
 export const PROBE_TIMEOUT_MS = 2000;
+/** After this, an aborted request counts as a failure. A hastier caller may be on a slow link. */
+const MAX_SILENCE_MS = 2000;
 /** How long a vote waits for the first lookups of the listed names. */
 const LOOKUP_WAIT_MS = 1000;
 /** How long the first vote waits for further addresses once every listed name has voted. */
@@ -58,8 +59,6 @@ export class Pin {
   problem = "no server has responded";
   /** When each server last responded as a member, unless it has failed since; see members.ts. */
   readonly memberAt = new Map<string, number>();
-  /** Returns the spares. They can vote only for the life in use, so that the client stays there. */
-  spares = (): string[] => [];
   #hasVoted = false;
   #vote: Promise<void> | undefined;
   readonly #probes = new Map<string, Promise<Probed>>();
@@ -103,7 +102,7 @@ export class Pin {
   async send(server: string, request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const [begun, heardAt] = [now(), this.memberAt.get(server)];
     const response = await this.transport.send(server, request, signal).catch((error: unknown) => {
-      const wasSilent = this.memberAt.get(server) === heardAt && now() - begun >= LATE_MS;
+      const wasSilent = this.memberAt.get(server) === heardAt && now() - begun >= MAX_SILENCE_MS;
       if (!signal.aborted || wasSilent) this.memberAt.delete(server);
       throw error;
     });
@@ -148,9 +147,9 @@ export class Pin {
   }
 
   /** Sends a GET. It rejects with a Failure. */
-  async get(server: string, path: string): Promise<Probed> {
+  async get(server: string, path: string, timeoutMs = PROBE_TIMEOUT_MS): Promise<Probed> {
     const begun = now();
-    using scope = new Scope([this.stopped], begun + PROBE_TIMEOUT_MS);
+    using scope = new Scope([this.stopped], begun + timeoutMs);
     onAbort(scope.signal, () => this.transport.closeIdleIfSilent(server, begun));
     const headers = this.#hasVoted ? {} : this.headers;
     const response = await this.send(server, { path, headers }, scope.signal);
@@ -183,16 +182,14 @@ export class Pin {
     const { servers } = this.resolver;
     const unheard = new Set(servers.map((server) => new URL(server).origin));
     using vote = new Scope([this.stopped]);
-    const voters = [...servers, ...this.spares()];
-    const ballots = voters.map(async (server) => {
+    const ballots = servers.map(async (server) => {
       try {
         const identity = memberOf(server, await this.probe(server));
         if (this.isForeign(identity)) throw new Error(`${server}: belongs to another cluster`);
-        if (!servers.includes(server) && identity.life !== this.identity?.life) return;
         const key = `${identity.cluster} ${identity.life}`;
         const candidate = candidates.get(key) ?? { identity, servers: [] };
         candidates.set(key, candidate);
-        if (candidate.servers.push(server) > voters.length / 2) vote.abort();
+        if (candidate.servers.push(server) > servers.length / 2) vote.abort();
         unheard.delete(new URL(server).origin);
         // A move to another life ends all leases, so only the first vote is hurried.
         if (unheard.size === 0 && !this.identity) vote.after(GRACE_MS, () => vote.abort());

@@ -14,10 +14,10 @@
 //   - A check is late, and another server leads. The request then waits at both (see attempts.ts).
 
 import * as api from "./api.js";
-import type { Expect } from "./attempts.js";
+import { type Expect, LATE_MS } from "./attempts.js";
 import type { Call } from "./call.js";
 import { ATTEMPT_TIMEOUT_MS, type Reply } from "./cluster.js";
-import { identityOf, LATE_MS, PROBE_TIMEOUT_MS } from "./pin.js";
+import { identityOf, PROBE_TIMEOUT_MS } from "./pin.js";
 import { count } from "./response.js";
 import type { Session } from "./session.js";
 import { now, onAbort, Scope, sleep, waitFor } from "./time.js";
@@ -130,12 +130,16 @@ export class Checker {
     this.#waiters.add(waiter);
     onAbort(signal, () => this.#waiters.delete(waiter));
     await sleep(LATE_MS, signal);
-    for (;;) {
+    for (let wasNode = false; ;) {
       const response = await expect(this.#check());
-      // A listed server may be a proxy, whose responses name no cluster.
-      if (response && (identityOf(response) || !finder.members.isListed(this.server))) {
+      // A proxy may never name the cluster. If a spare stops naming it, a stranger has the address.
+      if (
+        response &&
+        (identityOf(response) || (wasNode && !finder.members.isListed(this.server)))
+      ) {
         await pin.check(this.server, response, signal);
         finder.members.learn(this.server, response);
+        wasNode = true;
       }
       await sleep(this.#untilNext(INTERVAL_MS), signal);
     }

@@ -44,6 +44,7 @@ class Layout extends World {
 }
 
 for (const [kind, fate] of Object.entries({ ...nonMembers, dead: "refuse" as const })) {
+  if (kind === "in another life") continue; // the listed servers decide about a restore
   test(`a holder survives if its only server is ${kind}`, async (t) => {
     const world = new Layout(t);
     const lease = await world.settle(world.client.acquire("job"));
@@ -104,7 +105,7 @@ test("a silent spare loses the key even if calls end before their attempts", asy
   world.put({ ...world.hosts, b: "silence" });
   for (let i = 0; i < 3; i++) {
     const caller = new AbortController();
-    setTimeout(() => caller.abort(), 1000);
+    setTimeout(() => caller.abort(), 2500);
     await assert.rejects(world.settle(world.client.get("job", { signal: caller.signal })));
   }
   assert.equal(world.keysAt("b"), 1);
@@ -114,10 +115,22 @@ test("a waiter leaves an address that a stranger has taken", async (t) => {
   const world = new Layout(t);
   world.rule = ({ host, op, at }) => {
     if (host !== "b") return at === 0 ? redirectToB : undefined;
-    return op === "acquire" ? "silence" : nonMembers["a stranger"]; // the wait's connection stays open
+    if (op === "acquire") return "silence"; // the connection outlives the node
+    return at > 1000 ? nonMembers["a stranger"] : undefined;
   };
   await world.settle(world.client.acquire("job", { waitMs: 30_000 }));
-  assert.equal(world.keysAt("b"), 2); // the acquire and the first check
+  assert.equal(world.keysAt("b"), 3); // the acquire, a check at the node, and a check that fails
+});
+
+test("a waiter stays behind a proxy that blocks all checks", async (t) => {
+  const world = new Layout(t);
+  world.rule = ({ host, op }) => {
+    if (host !== "b") return redirectToB;
+    return op === "acquire" ? "silence" : nonMembers["a stranger"];
+  };
+  world.client.acquire("job", { waitMs: 60_000 }).catch(() => undefined);
+  await world.advance(30_000);
+  assert.equal(world.of("acquire").length, 2); // one was redirected
 });
 
 test("spares get nothing while the listed server serves", async (t) => {
@@ -196,8 +209,9 @@ test("a key that a spare refuses ends no call and no watch", async (t) => {
     .catch(() => (hasEnded = true));
   await world.read();
   world.put({ e: "refuse" });
-  await assert.rejects(world.read(), Unavailable);
+  await world.advance(6000); // the stream times out after 3 s
   assert.ok(world.of("events").some(({ host }) => host !== "e"));
+  await assert.rejects(world.read(), Unavailable);
   setTimeout(() => world.put({}), 4000);
   await world.read();
   assert.equal(hasEnded, false);

@@ -24,7 +24,6 @@ from .config import Config, parse_server
 from .errors import Failure, OutcomeUnknown, OutcomeUnknownAndUnavailable, Unavailable, field
 from .exchange import (
     ATTEMPT_TIMEOUT,
-    LATE_AFTER,
     LIVEZ,
     PROBE_TIMEOUT,
     STATUS,
@@ -40,6 +39,7 @@ from .servers import Servers
 from .tasks import Tasks, backoff, discard, first_of, now, timeout_at
 from .transport import URL, Transport
 
+LATE_AFTER = 0.3
 MIN_PROBE_PAUSE, MAX_PROBE_PAUSE = 0.1, 1.0
 CHECK_INTERVAL = 2.0  # with PROBE_TIMEOUT, less than the 5 s for which the next leader keeps a position in the queue
 MIN_CHECK_INTERVAL = 0.1

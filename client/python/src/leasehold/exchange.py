@@ -26,9 +26,9 @@ from .errors import Failure, field, refusal
 from .tasks import Tasks, backoff, first_of, now
 from .transport import URL, Incoming, Transport
 
-LATE_AFTER = 0.3
 ATTEMPT_TIMEOUT = 3.0
 PROBE_TIMEOUT = 2.0
+MAX_SILENCE = 2.0  # after which a cancelled request counts as a failure; a hastier caller may be on a slow link
 VOTE_GRACE = 1.0  # how long the first vote waits for further addresses of the listed names
 MAX_BODY = 8 << 20  # more than a page of leases with the largest values
 STATUS, LIVEZ = "/v1/status", "/livez"
@@ -128,7 +128,6 @@ class Link:
         self.member_at: dict[str, float] = {}  # likewise, but only as a member, and unless it has failed since
         self.sent_at = 0.0  # when the latest request began
         self.on_members: Callable[[str, str], None] = lambda server, members: None
-        self.spares: Callable[[], list[str]] = list
         self.resolver = transport.resolver
         self._config = config
         self._transport = transport
@@ -225,7 +224,7 @@ class Link:
             self.member_at.pop(server, None)
             raise
         except asyncio.CancelledError:
-            if self.member_at.get(server) == heard_at and now() - begun >= LATE_AFTER:  # the server has been silent
+            if self.member_at.get(server) == heard_at and now() - begun >= MAX_SILENCE:
                 self.member_at.pop(server, None)
             raise
 
@@ -319,30 +318,24 @@ class Link:
         return self._voting
 
     async def _vote(self) -> str:
-        """Pin the identity of most servers, or return why not. Once a cluster is pinned, only its nodes count.
-
-        A spare can vote only for the pinned life, which keeps the client from leaving a life that still serves.
-        """
+        """Pin the identity of most servers, or return why not. Once a cluster is pinned, only its nodes count."""
         limit = min(PROBE_TIMEOUT, self._config.timeout / 2)
         grace = limit if self.identity.cluster else min(VOTE_GRACE, limit / 2)  # a move to another life is not hurried
         unknown = [name for name in self._config.servers if not self.resolver.knows(name)]
         with suppress(TimeoutError):
             async with asyncio.timeout(grace):  # each address of a name has a vote
                 await asyncio.gather(*(self.resolver.resolve(name) for name in unknown), return_exceptions=True)
-        spares = self.spares()
         votes: dict[str, Identity] = {}
         failures: list[str] = []
         ranking: list[tuple[Identity, int]] = []
 
         async def ask(server: str) -> None:
             try:
-                vote = await self.identify(server, limit)
-                if vote == self.identity or server not in spares:
-                    votes[server] = vote
+                votes[server] = await self.identify(server, limit)
             except Failure as failure:
                 failures.append(f"{server}: {failure}")
 
-        pending = [self._tasks.spawn(ask(server)) for server in self._voters() + spares]
+        pending = [self._tasks.spawn(ask(server)) for server in self._voters()]
         end = math.inf
         while pending and now() < end:
             await first_of(pending, end)

@@ -19,11 +19,12 @@ from urllib.parse import urlsplit
 
 from .config import parse_server
 from .errors import Failure
-from .exchange import PROBE_TIMEOUT, Link
+from .exchange import Link
 from .tasks import Tasks, now
 
 SPARE_PAUSE = 1.0  # between two probes of a spare, unless a lease is close to its deadline
 SPARE_LIFETIME = 2.0  # how long an idle spare stays in use, so that a probe does not count in the next outage
+SPARE_TIMEOUT = 5.0  # of a probe, which needs a new connection and must pass wherever a request would
 MAX_SPARES = 16
 MAX_QUIET = 5.0  # the longest time without a request while the client holds a lease or watches
 
@@ -41,7 +42,7 @@ class Servers:
         self._announced = ""  # the latest list of members
         self._probes: dict[str, tuple[float, asyncio.Task[None]]] = {}  # the latest for each spare, with its start
         self._polling: asyncio.Task[None] | None = None
-        link.on_members, link.spares = self._learn_members, self._spares
+        link.on_members = self._learn_members
 
     def is_configured(self, server: str) -> bool:
         return _name(server) in self._configured
@@ -88,7 +89,7 @@ class Servers:
 
     async def _probe(self, server: str) -> None:
         with suppress(Failure):
-            await self._link.identify(server, PROBE_TIMEOUT)
+            await self._link.identify(server, SPARE_TIMEOUT)
 
     def _learn_members(self, source: str, announced: str) -> None:
         self._polling = self._polling or self._tasks.spawn(self._poll_members())
