@@ -313,12 +313,9 @@ func TestSpares_WaiterLeavesAnAddressThatAStrangerHasTaken(t *testing.T) {
 		l := newLayout()
 		l.put(asMember(followerOf("http://b:1")), entry)
 		l.put(func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path == "/v1/acquire" {
-				return hang(r)
-			}
-			l.put(nil, entry) // after the first check
+			l.put(nil, entry)
 			l.put(stranger, "b:1")
-			return asMember(respond(http.StatusOK, `[{"state":"queued"}]`))(r)
+			return hang(r)
 		}, "b:1")
 		_, err := l.client(t, Config{Key: "secret"}).Acquire(within(t, 5*time.Second), "x", AcquireOptions{Wait: time.Minute})
 		if n := l.count("b:1", "KEY"); err != nil || n != 1 {

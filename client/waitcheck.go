@@ -43,7 +43,7 @@ type healthCheck struct {
 
 	// These fields are set before done is closed.
 	passed      bool
-	isAnonymous bool     // a proxy or a stranger has responded
+	isAnonymous bool     // a proxy or a stranger has responded, at an address that is not given
 	term        uint64   // 0 unless the server has served the lookup
 	missing     *request // the request that was looked up, if it is not queued
 }
@@ -52,7 +52,7 @@ type healthCheck struct {
 func (api *API) monitor(ctx context.Context, server string, r request) error {
 	defer api.addWaiter(server, &r)()
 	sent := time.Now()
-	since, term, wasNode := sent, uint64(0), false
+	since, term := sent, uint64(0)
 	r.waitState.lateAt.Store(new(sent.Add(hedgeAfter + minProbePause)))
 	for due := sent.Add(hedgeAfter); sleep(ctx, time.Until(due)); {
 		check := api.joinHealthCheck(server, since)
@@ -64,16 +64,15 @@ func (api *API) monitor(ctx context.Context, server string, r request) error {
 		switch {
 		case !check.passed:
 			return errUnhealthy
-		case wasNode && check.isAnonymous && !api.servers.isGiven(server):
-			return errUnhealthy // a stranger has taken the address
 		case term != 0 && check.term > term:
 			return errInDoubt
 		case check.missing == &r && check.begun.Sub(sent) >= queueingTime:
 			return errInDoubt
 		}
-		wasNode = !check.isAnonymous
 		since, due, term = check.begun, check.next, max(term, check.term)
-		r.waitState.lateAt.Store(new(since.Add(healthInterval + hedgeAfter)))
+		if !check.isAnonymous { // otherwise the request stays open, but is late, so the call looks for the leader
+			r.waitState.lateAt.Store(new(since.Add(healthInterval + hedgeAfter)))
+		}
 	}
 	return nil
 }
@@ -100,19 +99,34 @@ func (api *API) joinHealthCheck(server string, since time.Time) *healthCheck {
 		r := l.waiters[0]
 		l.waiters = append(l.waiters[1:], r)
 		pause := max(healthInterval/time.Duration(len(l.waiters)), minProbePause)
+		mayBeStranger := l.health != nil && l.health.hasEndedAnonymously() && !api.servers.uses(server)
 		l.health = &healthCheck{begun: time.Now(), next: time.Now().Add(pause), done: make(chan struct{})}
-		go api.runHealthCheck(api.shared, server, r, l.health, l.isGateway)
+		go api.runHealthCheck(api.shared, server, r, l.health, l.isGateway, mayBeStranger)
 	}
 	return l.health
 }
 
-// runHealthCheck looks up a waiting request. Any response passes, unless it comes from another cluster.
-func (api *API) runHealthCheck(shared context.Context, server string, r *request, check *healthCheck, isGateway bool) {
+// hasEndedAnonymously reads isAnonymous without waiting for the check.
+func (check *healthCheck) hasEndedAnonymously() bool {
+	select {
+	case <-check.done:
+		return check.isAnonymous
+	default:
+		return false
+	}
+}
+
+// runHealthCheck looks up a waiting request. Any response passes, unless it comes from another cluster. A
+// possible stranger gets only the request for /livez, which needs no key.
+func (api *API) runHealthCheck(shared context.Context, server string, r *request, check *healthCheck, isGateway, mayBeStranger bool) {
 	defer close(check.done)
 	ctx, cancel := context.WithTimeout(shared, healthTimeout)
 	defer cancel()
 	lookup := lookupRequest(r.requestID, r.name, url.Values{"consistency": {string(Stale)}})
-	o := api.exchange(ctx, server, server+lookup.path, lookup)
+	var o outcome
+	if !mayBeStranger {
+		o = api.exchange(ctx, server, server+lookup.path, lookup)
+	}
 	// A proxy may block lookups, and a gateway keeps a wait while its nodes are silent.
 	isBlocked := o.err == nil && o.status != http.StatusOK && o.origin.cluster == ""
 	if isBlocked || o.err != nil && isGateway {
@@ -120,10 +134,10 @@ func (api *API) runHealthCheck(shared context.Context, server string, r *request
 		defer cancel()
 		o = api.exchange(ctx, server, server+"/livez", keyless("/livez"))
 	}
-	check.isAnonymous = o.err == nil && !o.isFromNode()
 	check.passed = o.err == nil || shared.Err() != nil // Close does not end a wait
 	var known []wire.Request
 	if o.status != http.StatusOK || json.Unmarshal(o.body, &known) != nil {
+		check.isAnonymous = o.err == nil && !o.isFromNode() && !api.servers.isGiven(server)
 		return
 	}
 	check.term = o.term

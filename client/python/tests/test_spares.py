@@ -93,6 +93,22 @@ async def test_holder_on_a_slow_link_survives_its_server_and_impatient_calls(wor
 
 
 @on_fake_clock
+async def test_waiter_leaves_an_address_that_a_stranger_has_taken(world: World) -> None:
+    connect(world)
+    world.leader = "b"
+
+    async def vanish(_sent) -> None:  # the connection outlives the node
+        del world.handlers["/v1/acquire"]
+        world.leader = "e"
+        replace(world, "b", "stranger")
+        await silence()
+
+    world.handlers["/v1/acquire"] = vanish
+    await world.acquire(wait=30)
+    assert keys_at(world, "b") == 1  # the first check
+
+
+@on_fake_clock
 async def test_spares_get_nothing_while_the_configured_server_serves(world: World) -> None:
     connect(world)
     await world.acquire()

@@ -115,6 +115,8 @@ export class Checker {
   /** The time until which waiters share the latest check. */
   #sharedUntil = 0;
   #isGateway = false;
+  /** A proxy or a stranger has responded to the latest check, at an address that is not listed. */
+  #isAnonymous = false;
 
   constructor(
     private readonly session: Session,
@@ -124,22 +126,25 @@ export class Checker {
     this.#giveTurns().then(onIdle, onIdle);
   }
 
-  /** Rejects when the server is silent or is not a member, or when the signal aborts. */
+  /** Rejects when the server is silent or belongs to another cluster, or when the signal aborts. */
   async monitor(waiter: Waiter, signal: AbortSignal, expect: Expect): Promise<never> {
     const { pin, finder } = this.session.cluster;
     this.#waiters.add(waiter);
     onAbort(signal, () => this.#waiters.delete(waiter));
     await sleep(LATE_MS, signal);
-    for (let wasNode = false; ;) {
-      const response = await expect(this.#check());
-      // A proxy may never name the cluster. If a spare stops naming it, a stranger has the address.
-      if (
-        response &&
-        (identityOf(response) || (wasNode && !finder.members.isListed(this.server)))
-      ) {
+    // While the checks are anonymous, the wait stays open but is late, so the call looks for the leader.
+    const check = async () => {
+      for (;;) {
+        const response = await this.#check();
+        if (!this.#isAnonymous) return response;
+        await sleep(this.#untilNext(INTERVAL_MS), signal);
+      }
+    };
+    for (;;) {
+      const response = await expect(check());
+      if (response && identityOf(response)) {
         await pin.check(this.server, response, signal);
         finder.members.learn(this.server, response);
-        wasNode = true;
       }
       await sleep(this.#untilNext(INTERVAL_MS), signal);
     }
@@ -175,10 +180,11 @@ export class Checker {
     this.#waiters.add(waiter);
     const begun = now();
     const lookup = api.lookUp(waiter.body);
-    const { pin } = this.session.cluster;
+    const { pin, finder } = this.session.cluster;
+    const path = this.#isAnonymous ? "/livez" : `${lookup.path}&consistency=stale`;
     // A proxy may block lookups, and a gateway keeps a wait while its nodes are silent.
-    const probe = pin.probe(this.server, `${lookup.path}&consistency=stale`).then(
-      (response) => (identityOf(response) ? response : pin.probe(this.server)),
+    const probe = pin.probe(this.server, path).then(
+      (response) => (identityOf(response) || this.#isAnonymous ? response : pin.probe(this.server)),
       (error: unknown) => {
         if (!this.#isGateway) throw error;
         return pin.probe(this.server);
@@ -188,6 +194,8 @@ export class Checker {
       // A timeout that fires much too late shows that this process was blocked, not the server.
       if (now() - begun < (this.#isGateway ? 2 : 1) * PROBE_TIMEOUT_MS + 250) throw error;
     });
+    this.#isAnonymous =
+      !!response && !identityOf(response) && !finder.members.isListed(this.server);
     this.#isGateway ||= response?.header("x-leasehold-gateway") === "true";
     const found = response?.status === 200 && lookup.parse(response.json);
     if (!found) return response;

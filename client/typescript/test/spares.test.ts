@@ -116,21 +116,26 @@ test("a waiter leaves an address that a stranger has taken", async (t) => {
   world.rule = ({ host, op, at }) => {
     if (host !== "b") return at === 0 ? redirectToB : undefined;
     if (op === "acquire") return "silence"; // the connection outlives the node
-    return at > 1000 ? nonMembers["a stranger"] : undefined;
+    return nonMembers["a stranger"];
   };
   await world.settle(world.client.acquire("job", { waitMs: 30_000 }));
-  assert.equal(world.keysAt("b"), 3); // the acquire, a check at the node, and a check that fails
+  assert.equal(world.keysAt("b"), 2); // the acquire and the first check
 });
 
 test("a waiter stays behind a proxy that blocks all checks", async (t) => {
   const world = new Layout(t);
   world.rule = ({ host, op }) => {
-    if (host !== "b") return redirectToB;
+    if (host !== "b") return op === "acquire" ? redirectToB : undefined;
     return op === "acquire" ? "silence" : nonMembers["a stranger"];
   };
   world.client.acquire("job", { waitMs: 60_000 }).catch(() => undefined);
   await world.advance(30_000);
-  assert.equal(world.of("acquire").length, 2); // one was redirected
+  const waits = world.of("acquire").filter(({ host }) => host === "b");
+  assert.deepEqual(
+    waits.map(({ closedAt }) => closedAt),
+    [undefined],
+  );
+  assert.ok(world.of("acquire").length <= 5, `${world.of("acquire").length} acquires were sent`);
 });
 
 test("spares get nothing while the listed server serves", async (t) => {
