@@ -103,7 +103,17 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 	r.waitState.exchanges.Go(func() {
 		defer release()
 		defer stopChecks()
-		send := func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) }
+		var hasFailed atomic.Bool // the latest connection got no response from a node
+		send := func(ctx context.Context) outcome {
+			if hasFailed.Load() && api.mayBeStranger(server) {
+				return api.notSent(server, errUnhealthy)
+			}
+			o := api.exchange(ctx, server, target, r)
+			if ctx.Err() == nil {
+				hasFailed.Store(!o.isFromNode())
+			}
+			return o
+		}
 		o := exchangeOverlapping(open, r, api.maxRequestWait, send)
 		if o.status == http.StatusOK && r.matches(&o.response) {
 			o.server = server

@@ -215,12 +215,13 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 
 // link is what all calls know about one server. The API's mutex guards it.
 type link struct {
-	isGateway bool         // the latest response came from a gateway
-	responses int          // number of responses so far
-	idle      int          // estimated number of idle connections
-	probing   bool         // a probe is in flight
-	health    *healthCheck // the latest health check, or nil
-	waiters   []*request   // the requests that wait at the server, in the order of their next lookups
+	isGateway   bool         // the latest response came from a gateway
+	responses   int          // number of responses so far
+	idle        int          // estimated number of idle connections
+	probing     bool         // a probe is in flight
+	health      *healthCheck // the latest health check, or nil
+	isAnonymous bool         // the latest health check that has ended was anonymous
+	waiters     []*request   // the requests that wait at the server, in the order of their next lookups
 }
 
 func (api *API) linkLocked(server string) *link {

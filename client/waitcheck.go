@@ -99,32 +99,34 @@ func (api *API) joinHealthCheck(server string, since time.Time) *healthCheck {
 		r := l.waiters[0]
 		l.waiters = append(l.waiters[1:], r)
 		pause := max(healthInterval/time.Duration(len(l.waiters)), minProbePause)
-		mayBeStranger := l.health != nil && l.health.hasEndedAnonymously() && !api.servers.uses(server)
 		l.health = &healthCheck{begun: time.Now(), next: time.Now().Add(pause), done: make(chan struct{})}
-		go api.runHealthCheck(api.shared, server, r, l.health, l.isGateway, mayBeStranger)
+		go api.runHealthCheck(api.shared, server, r, l.health, l.isGateway)
 	}
 	return l.health
 }
 
-// hasEndedAnonymously reads isAnonymous without waiting for the check.
-func (check *healthCheck) hasEndedAnonymously() bool {
-	select {
-	case <-check.done:
-		return check.isAnonymous
-	default:
-		return false
-	}
+// mayBeStranger reports whether a server has lost the key, and its health checks have not found a node since.
+func (api *API) mayBeStranger(server string) bool {
+	isInUse := api.servers.uses(server)
+	api.mu.Lock()
+	defer api.mu.Unlock()
+	return !isInUse && api.linkLocked(server).isAnonymous
 }
 
 // runHealthCheck looks up a waiting request. Any response passes, unless it comes from another cluster. A
 // possible stranger gets only the request for /livez, which needs no key.
-func (api *API) runHealthCheck(shared context.Context, server string, r *request, check *healthCheck, isGateway, mayBeStranger bool) {
-	defer close(check.done)
+func (api *API) runHealthCheck(shared context.Context, server string, r *request, check *healthCheck, isGateway bool) {
+	defer func() {
+		api.mu.Lock()
+		defer api.mu.Unlock()
+		api.linkLocked(server).isAnonymous = check.isAnonymous
+		close(check.done)
+	}()
 	ctx, cancel := context.WithTimeout(shared, healthTimeout)
 	defer cancel()
 	lookup := lookupRequest(r.requestID, r.name, url.Values{"consistency": {string(Stale)}})
 	var o outcome
-	if !mayBeStranger {
+	if !api.mayBeStranger(server) {
 		o = api.exchange(ctx, server, server+lookup.path, lookup)
 	}
 	// A proxy may block lookups, and a gateway keeps a wait while its nodes are silent.
@@ -137,7 +139,10 @@ func (api *API) runHealthCheck(shared context.Context, server string, r *request
 	check.passed = o.err == nil || shared.Err() != nil // Close does not end a wait
 	var known []wire.Request
 	if o.status != http.StatusOK || json.Unmarshal(o.body, &known) != nil {
-		check.isAnonymous = o.err == nil && !o.isFromNode() && !api.servers.isGiven(server)
+		var live wire.Live // identifies a node whose proxy drops the headers
+		_ = json.Unmarshal(o.body, &live)
+		isNode := o.isFromNode() || live.Live
+		check.isAnonymous = o.err == nil && !isNode && !api.servers.isGiven(server)
 		return
 	}
 	check.term = o.term

@@ -65,7 +65,7 @@ var mistakes = []struct {
 	},
 	{
 		"does not notice a paused node while it waits", "waiter-leader-paused", "look up the request",
-		"waitcheck.go", "o := api.exchange(ctx, server, server+lookup.path, lookup)", "o := outcome{response: response{status: http.StatusOK, body: lookup.body}}",
+		"waitcheck.go", "o = api.exchange(ctx, server, server+lookup.path, lookup)", "o = outcome{response: response{status: http.StatusOK, body: lookup.body}}",
 	},
 	{
 		"trusts a new leader that finds its request queued", "waiter-behind-balancer", "the leader has changed",

@@ -105,7 +105,7 @@ async def test_waiter_leaves_an_address_that_a_stranger_has_taken(world: World) 
 
     world.handlers["/v1/acquire"] = vanish
     await world.acquire(wait=30)
-    assert keys_at(world, "b") == 1  # the first check
+    assert keys_at(world, "b") == 2  # the lookup and the fallback of the first check
 
 
 @on_fake_clock

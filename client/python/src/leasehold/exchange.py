@@ -187,8 +187,7 @@ class Link:
             headers["X-Leasehold-Cluster"] = self.identity.cluster
         elif len(self._voters()) > 1:
             headers["X-Leasehold-Servers"] = ",".join(map(_host_and_port, self._config.servers))
-        is_probe = url.target == LIVEZ and server.partition("#")[0] not in self._config.servers
-        if self._config.key and not is_probe:
+        if self._config.key:
             headers["X-Leasehold-Key"] = self._config.key
         body = None
         if request.body is not None:
