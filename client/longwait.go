@@ -103,17 +103,7 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 	r.waitState.exchanges.Go(func() {
 		defer release()
 		defer stopChecks()
-		var hasFailed atomic.Bool // the latest connection got no response from a node
-		send := func(ctx context.Context) outcome {
-			if hasFailed.Load() && api.mayBeStranger(server) {
-				return api.notSent(server, errUnhealthy)
-			}
-			o := api.exchange(ctx, server, target, r)
-			if ctx.Err() == nil {
-				hasFailed.Store(!o.isFromNode())
-			}
-			return o
-		}
+		send := func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) }
 		o := exchangeOverlapping(open, r, api.maxRequestWait, send)
 		if o.status == http.StatusOK && r.matches(&o.response) {
 			o.server = server

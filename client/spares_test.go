@@ -324,23 +324,6 @@ func TestSpares_WaiterLeavesAnAddressThatAStrangerHasTaken(t *testing.T) {
 	})
 }
 
-func TestSpares_LongWaitIsNotExtendedAtAStrangerTwice(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLayout()
-		l.put(asMember(followerOf("http://b:1")), entry)
-		l.put(func(r *http.Request) (*http.Response, error) {
-			l.put(hang, entry)
-			l.put(stranger, "b:1")
-			return hang(r)
-		}, "b:1")
-		c := l.client(t, Config{Key: "secret", MaxRequestWait: 20 * time.Second})
-		_, _ = c.Acquire(within(t, time.Minute), "x", AcquireOptions{Wait: time.Hour})
-		if n := l.count("b:1", "/v1/acquire"); n != 1 {
-			t.Errorf("the stranger has received %d acquires, want only the extension that failed", n)
-		}
-	})
-}
-
 func TestSpares_WaiterStaysBehindAnAnonymousProxy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
