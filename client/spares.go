@@ -110,8 +110,10 @@ func (s *serverList) stopUsing(server string) {
 func (api *API) probeSpares(r *request) (probes []chan struct{}) {
 	pause := sparePause
 	if r != nil && r.isFinalRenewal() {
-		pause = minProbePause
+		pause = max(r.pace.probePause, minProbePause)
 	}
+	// If this program lacks processor time, its probes only seem lost, and each repetition needs a connection.
+	pause = max(pause, min(ownDelayFactor*api.ownDelay(), probeTimeout))
 	s, ctx := api.servers, api.sharedContext()
 	s.mu.Lock()
 	defer s.mu.Unlock()

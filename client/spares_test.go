@@ -199,6 +199,24 @@ func TestSpares_HolderSurvivesLostProbes(t *testing.T) {
 	})
 }
 
+// Thousands of holders lose their server together, so their probes must not grow with the load that they cause.
+func TestSpares_HolderSendsFewProbes(t *testing.T) {
+	for ownDelay, most := range map[time.Duration]int{0: 9, time.Second: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLayout()
+			c := l.client(t, Config{Key: "secret"})
+			c.api.ownDelay = func() time.Duration { return ownDelay }
+			mustAcquire(t, c, "x", AcquireOptions{})
+			l.put(refuse, entry)
+			l.put(hang, "a:1", "b:1", "c:1")
+			time.Sleep(DefaultTTL)
+			if n := l.count("b:1"); n == 0 || n > most {
+				t.Errorf("with a scheduling delay of %v, a spare has received %d probes, want 1 to %d", ownDelay, n, most)
+			}
+		})
+	}
+}
+
 func TestSpares_GetNothingWhileTheGivenServerServes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
