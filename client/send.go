@@ -76,7 +76,10 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 		// The caller has cancelled or run out of time, which says nothing about the server.
 	case o.verdict != definitive && !o.err.isOverloaded():
 		api.servers.failed(server)
-		api.probeSpares(&h.request)
+		if probes := api.probeSpares(&h.request); len(probes) > 0 && len(api.servers.order()) == 1 {
+			// A busy program would use up its processor time on retries before it sees the results.
+			awaitProbes(ctx, probes, h.untilOwnDelayEnds(ctx, begun))
+		}
 	case o.err != nil && !api.servers.uses(responder):
 		// The response has ended the use of its server; see noteResponse.
 	case r.leaderOnly && o.verdict != definitive:

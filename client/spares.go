@@ -155,15 +155,20 @@ func keyless(path string) request {
 // awaitSpare is the last resort of a caller that would give up because the tried servers have failed. It
 // waits briefly for the probes, and reports whether another server is in use.
 func (api *API) awaitSpare(ctx context.Context, tried []string) bool {
-	ctx, cancel := context.WithTimeout(ctx, sparePause)
+	awaitProbes(ctx, api.probeSpares(nil), sparePause)
+	return slices.ContainsFunc(api.servers.all(), func(server string) bool { return !slices.Contains(tried, server) })
+}
+
+// awaitProbes waits until the probes have ended, but no longer than limit.
+func awaitProbes(ctx context.Context, probes []chan struct{}, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for _, done := range api.probeSpares(nil) {
+	for _, done := range probes {
 		select {
 		case <-done:
 		case <-ctx.Done():
 		}
 	}
-	return slices.ContainsFunc(api.servers.all(), func(server string) bool { return !slices.Contains(tried, server) })
 }
 
 // checkNamedServer guards a request for one particular server, whose address the caller may have taken from

@@ -217,6 +217,23 @@ func TestSpares_HolderSendsFewProbes(t *testing.T) {
 	}
 }
 
+func TestSpares_BusyProgramAwaitsItsProbesInsteadOfRetrying(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		c := l.client(t, Config{Key: "secret"})
+		mustRead(t, c)
+		c.api.ownDelay = func() time.Duration { return 100 * time.Millisecond }
+		l.put(refuse, entry)
+		l.put(func(r *http.Request) (*http.Response, error) {
+			sleep(r.Context(), time.Second)
+			return l.node(r)
+		}, "a:1", "b:1", "c:1")
+		if mustRead(t, c); l.count(entry) != 1 {
+			t.Errorf("the dead server has received %d requests, want 1", l.count(entry))
+		}
+	})
+}
+
 func TestSpares_GetNothingWhileTheGivenServerServes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
