@@ -24,7 +24,7 @@ func (n *Node) hello() transport.Hello {
 	if n.replica.Started() && !isStopping {
 		n.health.Report(&h)
 		h.WorkMillis = n.work.recent().Milliseconds()
-		h.Alone = n.members.FollowsOnlyVoter() || !slices.ContainsFunc(n.replica.Servers(), func(s raft.Server) bool {
+		h.Alone = n.members.DefersToVoter() || !slices.ContainsFunc(n.replica.Servers(), func(s raft.Server) bool {
 			id := replica.NodeID(s.ID)
 			return id != n.cfg.ID && (s.Suffrage == raft.Voter || n.peers.responds(id))
 		})

@@ -1,16 +1,20 @@
 package cluster_test
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
 	"leasehold/keys"
 	"leasehold/transport"
 )
@@ -59,6 +63,64 @@ func TestLives_OnlyANonvoterReachesTheOldSite_TheVoterDecides(t *testing.T) {
 		s.Heal()
 		s.mustGrantOnlyAt(secondSite[0])
 	})
+}
+
+// Only a non-voter ever meets the other life. The life with several members must continue, as it would if
+// the voter had met the other life.
+func TestLives_OnlyANonvoterMeetsTheOtherLife_OneLifeStops(t *testing.T) {
+	connect := func(s *sites, nonvoter string, others ...string) {
+		for _, address := range others {
+			s.Net.Heal(nonvoter, address)
+			s.Net.Heal(address, nonvoter)
+		}
+		time.Sleep(10 * time.Second)
+	}
+	t.Run("it dials the earlier life", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSites(t, 3)
+			s.Net.Partition(firstSite, secondSite)
+			s.restore(s.backup(), secondSite[:2], firstSite...)
+			connect(s, secondSite[1], firstSite...)
+			s.mustGrantOnlyAt(secondSite[0])
+		})
+	})
+	t.Run("the earlier life dials it through a firewall", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			restored := []string{secondSite[0], firstSite[2]}
+			s := newSites(t, 3)
+			s.Crash("n3")
+			s.options = append(s.options, func(cfg *cluster.Config) { cfg.Network = outboundFilter{cfg.Network, firstSite[:2]} })
+			s.Net.Partition(firstSite[:2], restored)
+			s.restore(s.backup(), restored, firstSite...)
+			connect(s, restored[1], firstSite[:2]...)
+			s.mustGrantOnlyAt(restored[0])
+		})
+	})
+	t.Run("a single node of a later life dials it", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSites(t, 1)
+			s.configure(firstSite[1], clustertest.NewDisk(), firstSite[0])
+			s.open(firstSite[1])
+			s.mustServe(firstSite[1])
+			s.Net.Partition(firstSite, secondSite)
+			s.restore(s.backup(), secondSite[:1], firstSite[:2]...)
+			connect(s, firstSite[1], secondSite[0])
+			s.mustGrantOnlyAt(firstSite[0])
+		})
+	})
+}
+
+// outboundFilter refuses the connections that a node opens to the blocked addresses.
+type outboundFilter struct {
+	transport.Network
+	blocked []string
+}
+
+func (f outboundFilter) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if slices.Contains(f.blocked, address) {
+		return nil, syscall.ECONNREFUSED
+	}
+	return f.Network.Dial(ctx, address)
 }
 
 func TestLives_KeysChangedSinceTheRestore_OldSiteStops(t *testing.T) {
