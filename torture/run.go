@@ -7,10 +7,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"leasehold/faults"
+	"leasehold/internal/litter"
 	"leasehold/internal/machine"
 	"leasehold/internal/process"
 	"leasehold/torture/check"
@@ -85,7 +87,7 @@ func (r *run) open() error {
 	if err != nil {
 		return err
 	}
-	if len(entries) > 0 {
+	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !litter.Is(e.Name()) }) {
 		return fmt.Errorf("directory %s is not empty", r.cfg.Out)
 	}
 	r.file, err = os.Create(filepath.Join(r.cfg.Out, historyFile))

@@ -1,0 +1,33 @@
+// Package litter recognizes the names that desktops, archives and synchronization programs add to a
+// directory. It is for directories whose names a user chooses. A reader of files that leasehold has
+// named accepts exactly those names instead.
+package litter
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var systemNames = []string{"__macosx", "icon\r", "desktop.ini", "thumbs.db", "@eadir", "lost+found"}
+
+// Is reports whether a file or directory is hidden, or is the metadata of a system and therefore
+// nobody's work.
+func Is(name string) bool {
+	name = strings.ToLower(name)
+	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, ":zone.identifier") || slices.Contains(systemNames, name)
+}
+
+// copyMark matches the start of what programs add to the name of a copy, as in "a 2", "a(1)",
+// "a-LAPTOP", "a.sync-conflict-20260101" and "a.bak".
+var copyMark = regexp.MustCompile(`^([ (~]|-[A-Z]|\.sync-conflict-|\.bak$)`)
+
+// IsCopy reports whether name looks like the name of a copy of original. A copy may contain the
+// user's work, so a caller that skips a copy must say so.
+func IsCopy(name, original string) bool {
+	extension := filepath.Ext(original)
+	mark, sameStart := strings.CutPrefix(name, strings.TrimSuffix(original, extension))
+	mark, sameEnd := strings.CutSuffix(mark, extension)
+	return sameStart && sameEnd && copyMark.MatchString(mark)
+}
