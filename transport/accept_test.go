@@ -154,76 +154,6 @@ func TestTransport_SlowConnections_DelayNobody(t *testing.T) {
 	})
 }
 
-// When too many connections are unidentified, the oldest is closed to make room for a new client.
-// It is spared until it is minUnidentifiedAge old, because its first bytes may not have been read
-// yet.
-func TestTransport_TooManyUnidentified_ClosesOldest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m, _, n2 := openPair(t)
-		start := time.Now()
-		silent := make([]net.Conn, maxUnidentified)
-		for i := range silent {
-			silent[i] = connect(t, m, "n1:1")
-		}
-		synctest.Wait()
-		ask := func() {
-			p, err := n2.Probe(soon(t), "n1:1")
-			if err != nil {
-				t.Fatal(err)
-			}
-			p.Close()
-		}
-		time.Sleep(minUnidentifiedAge - time.Nanosecond)
-		ask()
-		silent[0].SetReadDeadline(time.Now())
-		if _, err := silent[0].Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatalf("read from the oldest connection before minUnidentifiedAge: got %v, want a timeout on an open connection", err)
-		}
-		silent[0].SetReadDeadline(time.Time{})
-		time.Sleep(time.Nanosecond)
-		ask()
-		conntest.WantEnd(t, silent[0], io.EOF)
-		conntest.WantElapsed(t, start, minUnidentifiedAge)
-		for _, c := range silent[1:] {
-			c.SetReadDeadline(time.Now())
-			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Fatalf("read from a newer connection: got %v, want a timeout on an open connection", err)
-			}
-		}
-	})
-}
-
-// An identified connection does not count toward maxUnidentified, and is not closed to make room
-// for newer connections.
-func TestTransport_IdentifiedConnection_StaysOpen(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m, n1, n2 := openPair(t)
-		client := connect(t, m, "n1:1")
-		conntest.Send(t, client, "G")
-		server, err := n1.HTTP().Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := probe(t, n2, "n1:1")
-		silent := make([]net.Conn, maxUnidentified)
-		for i := range silent {
-			silent[i] = connect(t, m, "n1:1")
-		}
-		synctest.Wait()
-		time.Sleep(minUnidentifiedAge)
-		connect(t, m, "n1:1") // exceeds the limit
-		synctest.Wait()
-
-		conntest.Send(t, server, "H")
-		conntest.WantText(t, client, "H")
-		if _, err := p.Ask(soon(t)); err != nil {
-			t.Errorf("Ask: %v", err)
-		}
-		conntest.WantEnd(t, silent[0], io.EOF) // the oldest unidentified connection
-		server.Close()
-	})
-}
-
 // Closing the HTTP or Raft listener ends its Accept and rejects new connections of its protocol.
 // The other protocols keep working.
 func TestTransport_ClosedSubListener(t *testing.T) {
@@ -357,22 +287,5 @@ func TestTransport_Warnings_AreBounded(t *testing.T) {
 		if !strings.Contains(log.String(), "more_not_shown=99") {
 			t.Errorf("the log lacks the count of 99 suppressed warnings:\n%s", log.String())
 		}
-	})
-}
-
-func TestTransport_ScarceDescriptors_ClosesSilentConnectionsSooner(t *testing.T) {
-	defer func(before int) { maxClients = before }(maxClients)
-	maxClients = maxUnidentified
-	synctest.Test(t, func(t *testing.T) {
-		m, _, _ := openPair(t)
-		start := time.Now()
-		oldest := connect(t, m, "n1:1")
-		for range maxUnidentified - 1 {
-			connect(t, m, "n1:1")
-		}
-		time.Sleep(scarceUnidentifiedAge)
-		connect(t, m, "n1:1")
-		conntest.WantEnd(t, oldest, io.EOF)
-		conntest.WantElapsed(t, start, scarceUnidentifiedAge)
 	})
 }

@@ -23,12 +23,11 @@ type conn struct {
 	// first holds the byte that was read to identify the protocol, until Read returns it again.
 	// Only the reading goroutine accesses it.
 	first []byte
-	// listEntry is the connection's element in Transport.unidentified, or nil if the connection is
-	// not in that list. It is guarded by the transport's mutex.
+	// kind and listEntry locate the connection in Transport.byKind. listEntry is nil once the connection
+	// has been removed. Both are guarded by the transport's mutex.
+	kind      connKind
 	listEntry *list.Element
 	since     time.Time // when the connection was accepted or dialed
-	// withNode is true if the peer is a node. It is guarded by the transport's mutex.
-	withNode bool
 	// dialedBy is the ID of the admitted node that dialed this connection. It is empty for any
 	// other connection, and after Close. It is guarded by the transport's mutex.
 	dialedBy string
@@ -149,11 +148,11 @@ func (c *conn) HungUp() bool {
 }
 
 func (c *conn) Close() error {
-	c.transport.remove(c)
-	if c.closeNotify {
-		return c.secure.Close()
+	if !c.closeNotify {
+		return c.Abort()
 	}
-	return c.Conn.Close()
+	defer c.transport.remove(c) // the descriptor stays in use while the alert blocks
+	return c.secure.Close()
 }
 
 // Abort is like Close but omits the TLS close_notify alert, so it never waits for the peer.

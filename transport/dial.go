@@ -132,7 +132,9 @@ func (t *Transport) connect(ctx context.Context, to Target) (_ *conn, err error)
 	if err != nil {
 		return nil, err
 	}
+	done := t.makeRoomToDial()
 	raw, err := dialAny(ctx, t.cfg.Network, endpoints)
+	done()
 	if ctx.Err() != nil && err != nil {
 		err = context.Cause(ctx) // more informative than "operation was canceled"
 	}

@@ -64,10 +64,8 @@
 // # Limits
 //
 // A new connection has 10 seconds to identify itself: a client must send its first byte, and a node
-// its whole preamble. Until then the connection is called unidentified. The limit for unidentified
-// connections is 1,024, or less if the process has a low limit on open files. At the limit, each
-// new connection closes the oldest unidentified connection, provided that the oldest has been open
-// for at least one second.
+// its whole preamble. The limit on open files restricts the number of connections; descriptors.go
+// explains which connection is closed at that limit.
 //
 // Without TLS the transport does not authenticate peers. That is left to [Config.Admit], which
 // receives the credential in the peer's preamble.

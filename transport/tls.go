@@ -57,7 +57,10 @@ type handshakeSocket struct {
 
 // admit is called with the client's hello. A node neither waits nor is refused.
 func (s *handshakeSocket) admit(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-	if t := s.transport; !slices.Contains(hello.SupportedProtos, certs.Protocol) {
+	if t := s.transport; slices.Contains(hello.SupportedProtos, certs.Protocol) {
+		t.setKind(s.conn, visitor)
+	} else {
+		t.setKind(s.conn, arrivingClient)
 		if !t.handshakes.Admits() {
 			t.refusedHandshakes.Add(1)
 			return nil, errOverloaded

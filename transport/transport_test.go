@@ -280,8 +280,8 @@ func TestTransport_Close_EndsEverything(t *testing.T) {
 		if _, err := n1.Raft().Dial("n2:1", time.Second); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("Dial after Close: got %v, want net.ErrClosed", err)
 		}
-		if len(n1.conns) != 0 || n1.unidentified.Len() != 0 {
-			t.Errorf("after Close the transport tracks %d connections and %d unidentified connections, want none", len(n1.conns), n1.unidentified.Len())
+		if len(n1.conns) != 0 || n1.byKind[unidentified].Len() != 0 {
+			t.Errorf("after Close the transport tracks %d connections and %d unidentified connections, want none", len(n1.conns), n1.byKind[unidentified].Len())
 		}
 	})
 }
