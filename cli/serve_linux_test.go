@@ -3,7 +3,9 @@ package cli
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -40,27 +42,88 @@ func TestServe_IdleConnectionsDoNotPreventAnElection(t *testing.T) {
 	const files = 100
 	x := newTrio(t)
 	for _, n := range x.Nodes {
-		n.Program, n.Args = "sh", append([]string{"-c", fmt.Sprintf(`ulimit -n %d; exec "$0" "$@"`, files), n.Program}, n.Args...)
+		n.Program, n.Args = "sh", withFileLimit(files, n.Program, n.Args...)
 	}
 	leader := x.start()
 	for range files + 20 {
 		for _, n := range x.Nodes {
-			idleConnection(t, n.Address)
+			fmt.Fprintf(openConnection(t, n.Address), "GET /livez HTTP/1.1\r\nHost: %s\r\n\r\n", n.Address)
 		}
 	}
 	leader.Kill()
 	x.leader(leader)
 }
 
-// idleConnection makes a request, and leaves its connection open.
-func idleConnection(t *testing.T, address string) {
+// More clients connect than the limit of open files allows, and send nothing. The node must still be able to
+// create the next segments of its log.
+func TestServe_SilentConnectionsDoNotStopTheLog(t *testing.T) {
+	t.Parallel()
+	const files = 100
+	members, data := reserveMembers(t, 1), filepath.Join(t.TempDir(), "n1")
+	p := launchCommand(t, asLeasehold(""), "sh", withFileLimit(files, os.Args[0], localcluster.ServeArgs(members[0], data, members)...)...)
+	writer := &http.Client{Transport: new(http.Transport), Timeout: testTimeout}
+	defer writer.CloseIdleConnections()
+	write := func() bool {
+		body := strings.NewReader(`{"value":"` + strings.Repeat("x", 4000) + `"}`)
+		request, _ := http.NewRequest(http.MethodPut, "http://"+members[0].Address+"/v1/registers/r", body)
+		response, err := writer.Do(request)
+		if err != nil {
+			t.Fatalf("write a register: %v\n%s", err, p.stderr.String())
+		}
+		defer response.Body.Close()
+		_, _ = io.Copy(io.Discard, response.Body)
+		return response.StatusCode == http.StatusOK
+	}
+	p.logs(t, "serving", 1)
+	p.logs(t, "entering leader state", 1)
+	write() // opens the writer's connection
+	for range files + 20 {
+		openConnection(t, members[0].Address)
+	}
+	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); {
+		// A write that follows the rotation shows that the new segment works.
+		if segments, _ := os.ReadDir(filepath.Join(data, "log")); write() && len(segments) > 1 {
+			p.logs(t, "closed a connection because there are too many", 1)
+			return
+		}
+	}
+	t.Errorf("the log has no second segment:\n%s", p.stderr.String())
+}
+
+// Each limit makes another step of reading the directory fail, until the limit is high enough.
+func TestInspect_TooFewDescriptors_ReportsNoDamage(t *testing.T) {
+	t.Parallel()
+	for _, u := range []usedDir{newUsedDir(t, 1), newUsedDirWithSnapshots(t)} {
+		refusals := 0
+		for files := 5; files <= 12; files++ {
+			p := launchCommand(t, asLeasehold(""), "sh", withFileLimit(files, os.Args[0], "inspect", "--data", u.path)...)
+			if p.code(t) == exitError && strings.Contains(p.stderr.String(), "too many open files") {
+				refusals++
+			}
+			if text := p.stderr.String(); strings.Contains(text, "is damaged") || strings.Contains(text, "corrupt") {
+				t.Errorf("with %d files, inspect reported %q, want no damage", files, text)
+			}
+		}
+		if refusals == 0 {
+			t.Error("inspect never lacked a descriptor")
+		}
+	}
+}
+
+// withFileLimit returns the arguments with which sh runs a program that may open that many files.
+func withFileLimit(files int, program string, args ...string) []string {
+	return append([]string{"-c", fmt.Sprintf(`ulimit -n %d; exec "$0" "$@"`, files), program}, args...)
+}
+
+// openConnection returns a connection that stays open until the test ends.
+func openConnection(t *testing.T, address string) net.Conn {
 	t.Helper()
 	conn, err := net.DialTimeout("tcp", address, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	fmt.Fprintf(conn, "GET /livez HTTP/1.1\r\nHost: %s\r\n\r\n", address)
+	return conn
 }
 
 func serveArguments(t *testing.T, more ...string) []string {

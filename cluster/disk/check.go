@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"strings"
+	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"leasehold/internal/oserr"
 )
 
 // check verifies the whole data directory without changing it, and returns the stored identity.
@@ -71,7 +73,7 @@ func checkTerms(state *raftState, last, snapshotTerm uint64) error {
 	var entry raft.Log
 	if last > 0 {
 		if err := state.GetLog(last, &entry); err != nil {
-			return fmt.Errorf("%s is damaged: entry %d: %w", state.file(), last, errUnreadable)
+			return oserr.Unusable(state.file(), entryError(last, err))
 		}
 	}
 	if most := max(entry.Term, snapshotTerm) + maxElections; term > most || voteTerm > most {
@@ -110,7 +112,7 @@ func (f *Folder) checkEmpty() error {
 	for _, e := range entries {
 		name := e.Name()
 		switch {
-		case name == "lost+found" || strings.HasPrefix(name, "."):
+		case isHarmless(name):
 		case name == databaseFile || name == segmentsDir || name == snapshotsDir:
 			empty, err := f.isEmpty(name)
 			if err != nil {
@@ -141,7 +143,8 @@ func (f *Folder) isEmpty(name string) (bool, error) {
 		return false, fmt.Errorf("read %s: %w", name, cause(err))
 	}
 	// Raft creates the file permTest to test its write permission, and a crash may leave it behind.
-	return len(entries) == 0 || len(entries) == 1 && entries[0].Name() == "permTest", nil
+	isData := func(e fs.DirEntry) bool { return e.Name() != "permTest" && !isHarmless(e.Name()) }
+	return !slices.ContainsFunc(entries, isData), nil
 }
 
 func (f *Folder) hasNoLog(version int) (bool, error) {

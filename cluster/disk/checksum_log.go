@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"syscall"
 
 	"github.com/hashicorp/raft"
 )
@@ -55,13 +56,18 @@ func (s checksumLog) GetLog(index uint64, l *raft.Log) error {
 func (s checksumLog) check(indexes []uint64) error {
 	for _, i := range indexes {
 		if err := s.GetLog(i, new(raft.Log)); err != nil {
-			if !errors.Is(err, errChecksum) {
-				err = errUnreadable // the decoder's error would mean nothing to an operator
-			}
-			return fmt.Errorf("entry %d: %w", i, err)
+			return entryError(i, err)
 		}
 	}
 	return nil
+}
+
+// entryError describes why an entry could not be read.
+func entryError(index uint64, err error) error {
+	if !errors.Is(err, errChecksum) && !errors.As(err, new(syscall.Errno)) {
+		err = errUnreadable // the decoder's error would mean nothing to an operator
+	}
+	return fmt.Errorf("entry %d: %w", index, err)
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

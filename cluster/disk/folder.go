@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"leasehold/internal/oserr"
 )
@@ -78,6 +77,7 @@ func (f *Folder) open() (*Stores, error) {
 	if err := os.MkdirAll(f.Path, 0o755); err != nil {
 		return nil, fmt.Errorf("create the directory: %w", cause(err))
 	}
+	f.warnOfCopies() // A copy may explain why the check fails.
 	identity, err := f.check()
 	if err != nil {
 		return nil, err
@@ -123,9 +123,6 @@ func (f *Folder) version(id Identity) int {
 }
 
 func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
-	if err := f.removeUnfinishedSnapshots(); err != nil {
-		return nil, fmt.Errorf("remove unfinished snapshots: %w", cause(err))
-	}
 	if err := f.makePrivate(snapshotsDir); err != nil {
 		return nil, err
 	}
@@ -135,9 +132,12 @@ func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 	if err := syncDir(f.path(snapshotsDir)); err != nil {
 		return nil, fmt.Errorf("fsync %s: %w", snapshotsDir, cause(err))
 	}
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(f.Path, snapshotsKept, f.Logger.Named("snapshots"))
+	if err := f.removeUnfinishedSnapshots(); err != nil {
+		return nil, fmt.Errorf("remove unfinished snapshots: %w", cause(err))
+	}
+	snapshots, err := f.openSnapshotStore(f.Logger.Named("snapshots"))
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", snapshotsDir, cause(err))
+		return nil, err
 	}
 	opened, err := os.Stat(f.path(databaseFile))
 	if err != nil {

@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -9,8 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/hashicorp/raft"
+
+	"leasehold/internal/oserr"
 )
 
 // Contents describes a data directory, as returned by [Folder.Read].
@@ -88,6 +90,9 @@ func (f *Folder) ReadSnapshots(readState func(SnapshotFile, io.Reader) error) ([
 		if errors.Is(file.Err, fs.ErrNotExist) && f.isReplaced(name) {
 			continue
 		}
+		if errors.Is(file.Err, syscall.EMFILE) || errors.Is(file.Err, syscall.ENFILE) {
+			return nil, oserr.Unusable(file.Path, file.Err) // The caller would report damage.
+		}
 		files = append(files, file)
 	}
 	return files, err
@@ -102,19 +107,15 @@ func (f *Folder) isReplaced(name string) bool {
 
 func (f *Folder) readSnapshot(path string, readState func(SnapshotFile, io.Reader) error) SnapshotFile {
 	file := SnapshotFile{Path: path}
-	data, err := os.ReadFile(filepath.Join(f.path(path), "meta.json"))
-	var meta raft.SnapshotMeta
-	if err == nil {
-		err = json.Unmarshal(data, &meta)
-	}
+	meta, err := f.readSnapshotMeta(path)
 	if err != nil {
-		file.Err = fmt.Errorf("meta.json: %w", cause(err))
+		file.Err = err
 		return file
 	}
 	file.Index, file.Term, file.Size = meta.Index, meta.Term, meta.Size
-	state, err := os.Open(filepath.Join(f.path(path), "state.bin"))
+	state, err := os.Open(filepath.Join(f.path(path), stateFile))
 	if err != nil {
-		file.Err = fmt.Errorf("state.bin: %w", cause(err))
+		file.Err = fmt.Errorf("%s: %w", stateFile, cause(err))
 		return file
 	}
 	defer state.Close()

@@ -27,23 +27,6 @@ func openToSync(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_WRONLY|windows.O_FILE_FLAG_BACKUP_SEMANTICS, 0)
 }
 
-// finishSnapshot makes the name of a closed snapshot durable, which Raft omits on Windows. This happens
-// before Raft deletes the entries that the snapshot covers.
-//
-// After the rename, Raft only deletes old snapshots. That fails while one of them is being sent to a
-// follower, which is no reason to give up the new snapshot. Raft no longer recognizes a snapshot that it
-// has partly deleted, so each later snapshot retries the deletion.
-func (f *Folder) finishSnapshot(name string, closed error) error {
-	if _, err := os.Stat(filepath.Join(f.path(snapshotsDir), name)); closed != nil && err != nil {
-		return closed
-	}
-	if err := syncDir(f.path(snapshotsDir)); err != nil {
-		return err
-	}
-	_ = f.removePartlyDeletedSnapshots()
-	return nil
-}
-
 // segmentFiles returns the file system for the log segments. Appends are made durable by os.File.Sync.
 // The two methods that fsync a directory are replaced, because raft-wal opens it only for reading.
 func segmentFiles() types.VFS { return windowsFiles{walfs.New()} }

@@ -1,9 +1,11 @@
 package disk
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,9 +15,36 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"leasehold/internal/oserr"
 )
 
-var snapshotName = regexp.MustCompile(`^[0-9]+-[0-9]+-[0-9]+$`)
+// snapshotPattern matches a term, an index and a time in milliseconds, but no date such as 2026-12-31.
+const snapshotPattern = `[0-9]+-[0-9]+-[0-9]{5,}`
+
+var snapshotName = regexp.MustCompile(`^` + snapshotPattern + `$`)
+
+// The files of a snapshot.
+const (
+	metaFile  = "meta.json"
+	stateFile = "state.bin"
+)
+
+// openSnapshotStore returns Raft's store, which must only create and open snapshots. It takes every directory
+// with a meta.json for a snapshot, so a copy would make it list or delete the wrong snapshot. It is therefore
+// told to keep all snapshots, and snapshotFiles does the listing and deleting.
+func (f *Folder) openSnapshotStore(logger hclog.Logger) (raft.SnapshotStore, error) {
+	store, err := raft.NewFileSnapshotStoreWithLogger(f.Path, math.MaxInt, withoutWarnings{logger})
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", snapshotsDir, cause(err))
+	}
+	return store, nil
+}
+
+// withoutWarnings drops the warnings of Raft's store, which are all about directories that it skips.
+type withoutWarnings struct{ hclog.Logger }
+
+func (withoutWarnings) Warn(string, ...any) {}
 
 // checkSnapshots verifies every snapshot and returns the metadata of the newest. Without this
 // check, Raft would skip a damaged snapshot and start from an older one, even if the log no longer
@@ -26,9 +55,9 @@ func (f *Folder) checkSnapshots() (newest raft.SnapshotMeta, err error) {
 		return newest, err
 	}
 	// This store does not log: the caller reports the error.
-	store, err := raft.NewFileSnapshotStoreWithLogger(f.Path, snapshotsKept, hclog.NewNullLogger())
+	store, err := f.openSnapshotStore(hclog.NewNullLogger())
 	if err != nil {
-		return newest, fmt.Errorf("open %s: %w", snapshotsDir, cause(err))
+		return newest, err
 	}
 	for i, name := range names {
 		if i >= snapshotsKept && f.partlyDeleted(name) {
@@ -45,7 +74,7 @@ func (f *Folder) checkSnapshots() (newest raft.SnapshotMeta, err error) {
 			}
 		}
 		if err != nil {
-			return newest, fmt.Errorf("snapshot %s is damaged: %w", filepath.Join(snapshotsDir, name), cause(err))
+			return newest, oserr.Unusable("snapshot "+filepath.Join(snapshotsDir, name), cause(err))
 		}
 		if meta.Index > newest.Index {
 			newest = *meta
@@ -55,9 +84,9 @@ func (f *Folder) checkSnapshots() (newest raft.SnapshotMeta, err error) {
 }
 
 // partlyDeleted reports whether a file of the snapshot is missing. This is not damage if two newer
-// snapshots exist: the process crashed while it was deleting this snapshot.
+// snapshots exist: a crash has interrupted the deletion, or a foreign file has kept the directory.
 func (f *Folder) partlyDeleted(name string) bool {
-	return slices.ContainsFunc([]string{"meta.json", "state.bin"}, func(file string) bool {
+	return slices.ContainsFunc([]string{metaFile, stateFile}, func(file string) bool {
 		_, err := os.Stat(filepath.Join(f.path(snapshotsDir), name, file))
 		return errors.Is(err, fs.ErrNotExist)
 	})
@@ -68,23 +97,50 @@ func (f *Folder) partlyDeleted(name string) bool {
 func (f *Folder) removeUnfinishedSnapshots() error {
 	unfinished, err := f.snapshotNames(".tmp")
 	for _, name := range unfinished {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(f.path(snapshotsDir), name+".tmp")))
+		err = errors.Join(err, f.removeSnapshot(name+".tmp"))
 	}
-	return errors.Join(err, f.removePartlyDeletedSnapshots())
-}
-
-func (f *Folder) removePartlyDeletedSnapshots() error {
-	names, err := f.snapshotNames("")
-	for i, name := range names {
-		if i >= snapshotsKept && f.partlyDeleted(name) {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(f.path(snapshotsDir), name)))
-		}
-	}
+	f.removeOldSnapshots()
 	return err
 }
 
-// snapshotFiles wraps Raft's snapshot store to clean up after a failed snapshot. When the disk
-// fills up during a snapshot, Raft leaves the partial file behind. No space would then be left for
+// removeOldSnapshots keeps only the newest snapshots. A failure is no reason to give up a new snapshot, and
+// the next call tries again. For example, Windows refuses to delete a snapshot that is being sent to a follower.
+func (f *Folder) removeOldSnapshots() {
+	names, err := f.snapshotNames("")
+	for _, name := range names[min(len(names), snapshotsKept):] {
+		err = errors.Join(err, f.removeSnapshot(name))
+	}
+	if err != nil {
+		f.Logger.Warn("cannot delete an old snapshot; retrying after the next snapshot", "error", err)
+	}
+}
+
+// removeSnapshot deletes the files of a snapshot, and its directory unless that contains a foreign file.
+func (f *Folder) removeSnapshot(name string) error {
+	dir := filepath.Join(f.path(snapshotsDir), name)
+	for _, file := range []string{metaFile, stateFile} {
+		if err := os.Remove(filepath.Join(dir, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	_ = os.Remove(dir) // the remaining directory takes no space, and is ignored
+	return nil
+}
+
+// readSnapshotMeta reads the metadata of the snapshot at a path relative to the data directory.
+func (f *Folder) readSnapshotMeta(path string) (meta raft.SnapshotMeta, err error) {
+	data, err := os.ReadFile(filepath.Join(f.path(path), metaFile))
+	if err == nil {
+		err = json.Unmarshal(data, &meta)
+	}
+	if err != nil {
+		return meta, fmt.Errorf("%s: %w", metaFile, cause(err))
+	}
+	return meta, nil
+}
+
+// snapshotFiles completes the store of openSnapshotStore. It also cleans up after a failed snapshot. When
+// the disk fills up during a snapshot, Raft leaves the partial file behind. No space would then be left for
 // the log, and the node would stop.
 type snapshotFiles struct {
 	raft.SnapshotStore
@@ -94,8 +150,16 @@ type snapshotFiles struct {
 // List returns only the newest snapshot. If Raft cannot open that snapshot when it starts, it would
 // otherwise continue with an older one, although the log may lack the entries between the two.
 func (s snapshotFiles) List() ([]*raft.SnapshotMeta, error) {
-	kept, err := s.SnapshotStore.List()
-	return kept[:min(len(kept), 1)], err
+	names, err := s.folder.snapshotNames("")
+	if err != nil || len(names) == 0 {
+		return nil, err
+	}
+	path := filepath.Join(snapshotsDir, names[0])
+	meta, err := s.folder.readSnapshotMeta(path)
+	if err != nil {
+		return nil, oserr.Unusable("snapshot "+path, err)
+	}
+	return []*raft.SnapshotMeta{&meta}, nil
 }
 
 func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
@@ -117,8 +181,16 @@ type snapshotFile struct {
 	unfinished string // the directory of the snapshot until it is complete
 }
 
+// Close makes the snapshot durable, and only then deletes older snapshots.
 func (s *snapshotFile) Close() error {
-	return s.folder.finishSnapshot(s.ID(), s.removeOnError(s.SnapshotSink.Close()))
+	if err := s.removeOnError(s.SnapshotSink.Close()); err != nil {
+		return err
+	}
+	if err := syncDir(s.folder.path(snapshotsDir)); err != nil { // Raft omits this on Windows.
+		return err
+	}
+	s.folder.removeOldSnapshots()
+	return nil
 }
 
 func (s *snapshotFile) Cancel() error { return s.removeOnError(s.SnapshotSink.Cancel()) }
@@ -127,7 +199,7 @@ func (s *snapshotFile) Cancel() error { return s.removeOnError(s.SnapshotSink.Ca
 // Raft may have left the file open, and deleting an open file frees no space.
 func (s *snapshotFile) removeOnError(err error) error {
 	if err != nil {
-		os.Truncate(filepath.Join(s.unfinished, "state.bin"), 0)
+		os.Truncate(filepath.Join(s.unfinished, stateFile), 0)
 		os.RemoveAll(s.unfinished)
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 
 	"github.com/hashicorp/raft-wal/segment"
@@ -18,6 +19,14 @@ type writableFiles struct{ types.VFS }
 
 func (f writableFiles) Create(dir, name string, _ uint64) (types.WritableFile, error) {
 	return f.OpenWriter(dir, name)
+}
+
+var segmentName = regexp.MustCompile(`^[0-9]{20}-[0-9a-f]{16}\.wal$`)
+
+// ListDir lists only segments. raft-wal calls the log corrupt if any other name ends in ".wal".
+func (f writableFiles) ListDir(dir string) ([]string, error) {
+	names, err := f.VFS.ListDir(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return !segmentName.MatchString(name) }), err
 }
 
 func (f writableFiles) OpenWriter(dir, name string) (types.WritableFile, error) {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"leasehold/internal/oserr"
 )
 
 // The keys of this package in the stable store. listKey holds the list of segments. endKey holds
@@ -211,7 +213,7 @@ func (l *list) fileError(name string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is missing", name)
 	}
-	return fmt.Errorf("%s is damaged or cannot be read: %w", name, err)
+	return oserr.Unusable(name, err)
 }
 
 // checkSealed verifies that the contents of a sealed segment match its record in the list.
