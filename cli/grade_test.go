@@ -240,3 +240,29 @@ func TestGrade_RefusesPuzzlesThatLinkToAnotherStudent(t *testing.T) {
 		}
 	}
 }
+
+func TestGrade_ACopyNeverReplacesTheRealResult(t *testing.T) {
+	for _, mark := range []string{" 2", " (1)", " - Copy", "-LAPTOP", ".sync-conflict-20260101-120000-ABCDEFG"} {
+		dir := results(t, "alice", map[string]string{
+			"labs/03-pause.json":                           labWith("yes", true),
+			"labs/03-pause" + mark + ".json":               labWith("no", false),
+			"exercises/1-fenced-store.go.json":             storeResult(3),
+			"exercises/1-fenced-store.go" + mark + ".json": storeResult(6),
+		})
+		rows, stderr := gradeAsCSV(t, 1, dir)
+		if rows[0][totalColumn] != "15" || strings.Count(stderr, mark+".json: ignored") != 2 {
+			t.Errorf("with copies marked %q, got %q; want 3 points for the lab, 12 for the exercise, and both copies reported", mark, rows[0])
+		}
+	}
+}
+
+func TestGrade_LitterIsNoStudentAndHidesNoSubmission(t *testing.T) {
+	class := results(t, "class", map[string]string{
+		"__MACOSX/._alice": "", "Thumbs.db": "", "@eaDir/x": "",
+		"alice/desktop.ini": "", "alice/lost+found/x": "", "alice/extracted/labs/03-pause.json": labWith("yes", true),
+	})
+	dirs, _ := filepath.Glob(filepath.Join(class, "*"))
+	if rows, _ := gradeAsCSV(t, 0, dirs...); len(rows) != 1 || rows[0][totalColumn] != "3" {
+		t.Errorf("grading %q returned %q, want only alice, with 3 points", dirs, rows)
+	}
+}

@@ -72,6 +72,9 @@ func (g Grader) readExercise(s *Student, sub submission, file string) error {
 	if !g.Counts(r.Exercise) {
 		return nil
 	}
+	if err := sub.checkOriginal(file); err != nil {
+		return err
+	}
 	r.Answers = nil // only a check may report verdicts beside answers
 	if stages := s.Exercises[i].Stages; r.Stages != stages || r.Passed < 0 || int(r.Passed) > stages {
 		return fmt.Errorf("claims %d of %d stages, but the exercise has %d", r.Passed, r.Stages, stages)
@@ -88,7 +91,14 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 		}
 		claimed := s.Exercises[i].Points
 		s.Exercises[i] = notSubmitted(e)
-		dirs := sub.solutions(e.Name)
+		var dirs []string
+		for _, dir := range sub.solutions(e.Name) {
+			if err := sub.checkOriginal(dir); err != nil {
+				s.problem(fmt.Errorf("%s: %w", dir, err))
+			} else {
+				dirs = append(dirs, dir)
+			}
+		}
 		if hasAnswerFiles(e, sub.dir) { // as the playground saves them
 			dirs = slices.Insert(dirs, 0, ".")
 		}

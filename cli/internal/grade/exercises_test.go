@@ -3,6 +3,7 @@ package grade
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,5 +38,25 @@ func TestGrade_GivesNoScoreForAnInconclusiveCheck(t *testing.T) {
 		if s.Exercises[0].Points != tt.points || s.Total != tt.total || strings.Count(strings.Join(s.Problems, ""), "the machine stalled") != tt.problems {
 			t.Errorf("%v: got %+v, want %v points, a total of %d and %d problems", tt.languages, s, tt.points, tt.total, tt.problems)
 		}
+	}
+}
+
+func TestGrade_ChecksEveryLanguageButNoCopyOrLitter(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"@eaDir", "go", "go 2", "go copy", "go-v2", "go.bak", "lost+found", "python"} {
+		if err := os.MkdirAll(filepath.Join(dir, "exercises/1-store", name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var checked []string
+	s := Grader{
+		Exercises: []exercise.Exercise{{Name: "1-store", Stages: make([]exercise.Stage, 5)}},
+		Check: func(_ string, _ exercise.Exercise, dir string) exercise.Result {
+			checked = append(checked, filepath.Base(dir))
+			return exercise.Result{Verdict: exercise.Failed, Stages: 5, FailedStage: "first"}
+		},
+	}.Grade(dir)
+	if want := []string{"go", "go-v2", "python"}; !slices.Equal(checked, want) || len(s.Problems) != 3 {
+		t.Errorf("checked %q with the problems %q, want %q and a problem for each of the three copies", checked, s.Problems, want)
 	}
 }

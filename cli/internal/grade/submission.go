@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"leasehold/cli/internal/exercise"
+	"leasehold/internal/litter"
 )
 
 // A submission may be the archive of `make submission`, a copy of the student's whole repository, or
@@ -51,17 +52,30 @@ func openSubmission(dir string, readFile func(string) ([]byte, error)) (submissi
 
 func (sub submission) path(name string) string { return filepath.Join(sub.dir, name) }
 
-// list returns the entries of a directory, without the hidden files that archives and editors add.
+// list returns the entries of a directory, without what archives, desktops and editors add.
 // Every part of a submission is optional, so a missing directory is empty.
 func (sub submission) list(dir string) []fs.DirEntry {
 	entries, _ := os.ReadDir(sub.path(dir))
-	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return strings.ContainsAny(e.Name()[:1], "._") })
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return litter.Is(e.Name()) || e.Name()[0] == '_' })
 }
 
+// checkOriginal returns an error if a file or directory is a copy of another one beside it.
+func (sub submission) checkOriginal(name string) error {
+	for _, other := range sub.list(filepath.Dir(name)) {
+		if litter.IsCopy(filepath.Base(name), other.Name()) {
+			return fmt.Errorf("ignored, because it is a copy of %s", other.Name())
+		}
+	}
+	return nil
+}
+
+// jsonFiles lists the shorter names of each directory first, so that a file precedes its copies.
 func (sub submission) jsonFiles(dirs []string) []string {
 	var files []string
 	for _, dir := range dirs {
-		for _, entry := range sub.list(dir) {
+		entries := sub.list(dir)
+		slices.SortStableFunc(entries, func(a, b fs.DirEntry) int { return len(a.Name()) - len(b.Name()) })
+		for _, entry := range entries {
 			if strings.HasSuffix(entry.Name(), ".json") {
 				files = append(files, filepath.Join(dir, entry.Name()))
 			}
