@@ -21,26 +21,25 @@ import (
 // Build finds the student's program in job.Dir, compiles it if necessary, and sets job.Command. The
 // program is an executable file named run, or else the Go files, or else main.py.
 func Build(ctx context.Context, job *Job) error {
-	entries, err := os.ReadDir(job.Dir)
+	sources, copies, err := GoSources(job.Dir)
 	if err != nil {
 		return err
 	}
-	var names, sources []string
-	for _, entry := range entries {
-		name := entry.Name()
-		names = append(names, name)
-		// Like the go command, ignore the hidden files that editors and macOS leave behind.
-		if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") && !strings.ContainsAny(name[:1], "._") {
-			sources = append(sources, filepath.Join(job.Dir, name))
-		}
+	for i, name := range sources {
+		sources[i] = filepath.Join(job.Dir, name)
+	}
+	entries, _ := os.ReadDir(job.Dir) // GoSources has just read it
+	has := func(name string) bool {
+		return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == name })
 	}
 	switch {
-	case slices.Contains(names, "run"):
+	case has("run"):
 		job.Command = []string{filepath.Join(job.Dir, "run")}
 		return checkExecutable(job.Command[0])
 	case len(sources) > 0:
+		job.NoteCopies(copies)
 		return buildGo(ctx, job, sources)
-	case slices.Contains(names, "main.py"):
+	case has("main.py"):
 		python, err := exec.LookPath("python3")
 		if err != nil {
 			return errors.New("python3 is not installed; a solution in Python needs version 3.9 or later")

@@ -55,3 +55,22 @@ func TestCompile_DoesNotBlameTheStudentForAFailedDownload(t *testing.T) {
 		t.Errorf("got %#v, want an error that is not the student's failure", err)
 	}
 }
+
+func TestBuild_IgnoresAndNamesCopiesButKeepsTheStudentsOwnFiles(t *testing.T) {
+	const program, method = "package main\nfunc main() { T{}.a(); T{}.b() }\n", "package main\nfunc (T) a() {}\n"
+	job := newModule(t, map[string]string{
+		"go.mod": "module m\n", "main.go": program, "a.go": method, "main_test.go": "package other\n", "._main.go": "\x00",
+		"main 2.go":    "package main\ntype T struct{}\nfunc (T) b() {}\n", // only its name resembles a copy
+		"a-LAPTOP.go":  method,
+		"main (1).go":  program,
+		"main copy.go": "", "main_test 2.go": "package other\nfunc",
+	})
+	var notes []string
+	job.Dir, job.Notef = job.Root, func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
+	if err := Build(t.Context(), job); err != nil {
+		t.Errorf("the build returned %#v, want success", err)
+	}
+	if len(notes) != 4 || !strings.Contains(notes[0], "a-LAPTOP.go") {
+		t.Errorf("got the notes %q, want a note for each of the four copies", notes)
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"leasehold/cli/internal/exercise"
+	"leasehold/internal/litter"
 )
 
 // A working copy is a module named leasehold with a few of the repository's packages. An editor can
@@ -46,6 +47,7 @@ Answer each question in a few sentences. Your instructor reads this file; the ch
 // directory if that is missing or empty, and never changes an existing copy.
 func openCopy(job *exercise.Job) error {
 	entries, err := os.ReadDir(job.Dir)
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return litter.Is(e.Name()) })
 	if job.IsDefault && len(entries) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) {
 		seed := job.Seed
 		if !job.SeedGiven {
@@ -111,13 +113,20 @@ func createCopy(root, dir string, seed uint64) error {
 	if err := writeFiles(partial, files); err != nil {
 		return err
 	}
-	_ = os.Remove(dir) // it is missing or an empty directory
-	return os.Rename(partial, dir)
+	if err := os.Remove(dir); err == nil || errors.Is(err, fs.ErrNotExist) {
+		return os.Rename(partial, dir)
+	}
+	// The directory contains litter such as .DS_Store, which stays.
+	entries, err := os.ReadDir(partial)
+	for _, entry := range entries {
+		err = errors.Join(err, os.Rename(filepath.Join(partial, entry.Name()), filepath.Join(dir, entry.Name())))
+	}
+	return err
 }
 
 // freshCopy returns the contents of a new working copy by their paths.
 func freshCopy(root string, seed uint64) (map[string][]byte, error) {
-	names, err := sourcesOf(root, slices.Concat(editable, imported))
+	names, _, err := sourcesOf(root, slices.Concat(editable, imported))
 	if err != nil {
 		return nil, err
 	}
@@ -151,25 +160,21 @@ func writeFiles(dir string, files map[string][]byte) error {
 	return nil
 }
 
-// sourcesOf lists the Go files of some packages below dir, without their tests.
-func sourcesOf(dir string, packages []string) (names []string, err error) {
+// sourcesOf is [exercise.GoSources] for some packages below dir. The names include the package.
+func sourcesOf(dir string, packages []string) (names, copies []string, err error) {
 	for _, pkg := range packages {
-		entries, err := os.ReadDir(filepath.Join(dir, pkg))
+		sources, copied, err := exercise.GoSources(filepath.Join(dir, pkg))
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		for _, entry := range entries {
-			if name := entry.Name(); isGoFile(name) && !strings.HasSuffix(name, "_test.go") {
-				names = append(names, path.Join(pkg, name))
-			}
+		for _, name := range sources {
+			names = append(names, path.Join(pkg, name))
+		}
+		for _, name := range copied {
+			copies = append(copies, path.Join(pkg, name))
 		}
 	}
-	return names, nil
-}
-
-// isGoFile ignores hidden files, such as the backups of editors, as the go command does.
-func isGoFile(name string) bool {
-	return strings.HasSuffix(name, ".go") && !strings.ContainsAny(name[:1], "._")
+	return names, copies, nil
 }
 
 func overlayFile(job *exercise.Job) string { return filepath.Join(job.Scratch, "overlay.json") }
@@ -177,16 +182,17 @@ func overlayFile(job *exercise.Job) string { return filepath.Join(job.Scratch, "
 // writeOverlay makes the go command see the student's sources of the editable packages instead of
 // the repository's sources.
 func writeOverlay(job *exercise.Job) error {
-	originals, err := sourcesOf(job.Root, editable)
+	originals, copiesOfOriginals, err := sourcesOf(job.Root, editable)
 	if err != nil {
 		return err
 	}
-	edited, err := sourcesOf(job.Dir, editable)
+	edited, copies, err := sourcesOf(job.Dir, editable)
 	if err != nil {
 		return &exercise.Failure{Explanation: fmt.Sprintf("The working copy is incomplete: %v.", err)}
 	}
+	job.NoteCopies(copies)
 	replace := make(map[string]string)
-	for _, name := range originals {
+	for _, name := range slices.Concat(originals, copiesOfOriginals) {
 		replace[filepath.Join(job.Root, name)] = "" // hides the file
 	}
 	for _, name := range edited {
@@ -207,15 +213,16 @@ func changes(job *exercise.Job) (used, ignored []string) {
 	if err != nil {
 		return nil, nil
 	}
+	edited, _, _ := sourcesOf(job.Dir, editable)
 	dir := os.DirFS(job.Dir)
 	_ = fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() || !isGoFile(entry.Name()) {
+		if err != nil || !entry.Type().IsRegular() || !exercise.IsGoFile(entry.Name()) {
 			return nil
 		}
 		text, err := fs.ReadFile(dir, name)
 		switch {
 		case err != nil || bytes.Equal(plain(text), plain(fresh[name])):
-		case slices.Contains(editable, path.Dir(name)) && !strings.HasSuffix(name, "_test.go"):
+		case slices.Contains(edited, name):
 			used = append(used, name)
 		default:
 			ignored = append(ignored, name)

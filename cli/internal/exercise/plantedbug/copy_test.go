@@ -42,7 +42,7 @@ func TestFreshCopy_EveryBugStillApplies(t *testing.T) {
 			}
 		}
 		for name, text := range files {
-			if !isGoFile(name) {
+			if !exercise.IsGoFile(name) {
 				continue
 			}
 			file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ImportsOnly)
@@ -61,7 +61,7 @@ func TestFreshCopy_EveryBugStillApplies(t *testing.T) {
 // changedRepository returns a repository in which change was applied to every file of a working copy.
 func changedRepository(t *testing.T, change func(text []byte) []byte) string {
 	t.Helper()
-	names, err := sourcesOf(root, slices.Concat(editable, imported))
+	names, _, err := sourcesOf(root, slices.Concat(editable, imported))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,5 +213,30 @@ func TestOpenCopy_AcceptsFilesSavedOnWindows(t *testing.T) {
 	}
 	if used, ignored := changes(job); len(used)+len(ignored) > 0 {
 		t.Errorf("the line endings count as changes of %d files", len(used)+len(ignored))
+	}
+}
+
+// A student who starts over by deleting all files in the Finder leaves .DS_Store behind.
+func TestOpenCopy_FillsADirectoryThatContainsOnlyLitter(t *testing.T) {
+	job := newJob(t, 17)
+	if err := cmp.Or(writeFiles(job.Dir, map[string][]byte{".DS_Store": nil, "desktop.ini": nil}), openCopy(job)); err != nil {
+		t.Fatalf("opening a directory with only litter returned %v, want a new working copy", err)
+	}
+	for _, name := range []string{".DS_Store", "desktop.ini", seedFile, "lease/apply.go"} {
+		if _, err := os.Stat(filepath.Join(job.Dir, name)); err != nil {
+			t.Errorf("the new working copy lacks %s: %v", name, err)
+		}
+	}
+}
+
+func TestWriteOverlay_LeavesOutCopiesOfSources(t *testing.T) {
+	job := newJob(t, 17)
+	job.Scratch = t.TempDir()
+	if err := cmp.Or(openCopy(job), os.Link(filepath.Join(job.Dir, "lease/hash.go"), filepath.Join(job.Dir, "lease/hash 2.go")), writeOverlay(job)); err != nil {
+		t.Fatal(err)
+	}
+	overlay, err := os.ReadFile(overlayFile(job))
+	if used, _ := changes(job); err != nil || len(used) > 0 || bytes.Contains(overlay, []byte("hash 2.go")) {
+		t.Errorf("got the used changes %q and the overlay %s (error %v), want neither to contain the copy", used, overlay, err)
 	}
 }
