@@ -245,3 +245,22 @@ func TestCluster_Members_LostDisk(t *testing.T) {
 	c.run(t, program, "members", "remove", "n3", "--server", servers+"1,"+servers+"2").expect(t, 0)
 	c.do(t, "replace", "n3").expect(t, 0, "n3 starts at ", "3 voters, 3 reachable")
 }
+
+// Desktops and synchronization programs put copies beside a node's files. No node has written them.
+func TestCluster_Wipe_KeepsCopiesOfANodesFiles(t *testing.T) {
+	c := newCluster(t)
+	const segment = "n1/log/00000000000000000001-0000000000000000"
+	copies := []string{
+		"n1/.raft.db-1 2", segment + " 2.wal", segment + "-LAPTOP.wal", "n1/raft 2.db",
+		"n1/snapshots/2-9-1 copy/state.bin", "n1/snapshots/2-9-1.bak/meta.json", "n1 2.pid", "n1 copy/raft.db", "n1.log.bak",
+	}
+	c.write(t, copies...)
+	c.write(t, segment+".wal", "n1/raft.db", "n1/.raft.db-1", "n1/snapshots/2-9-1/state.bin", "n1/snapshots/2-10-1.tmp/state.bin", ".n1.pending")
+	for name, text := range map[string]string{"size": "3 " + c.port, "n1/node.json": `{"id":"n1"}`} {
+		if err := os.WriteFile(filepath.Join(c.folder, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.do(t, "wipe").expect(t, 0, "deleted the cluster")
+	c.holdsOnly(t, copies...)
+}

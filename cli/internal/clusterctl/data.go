@@ -5,7 +5,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
+	"regexp"
 
 	"leasehold/internal/plain"
 	"leasehold/internal/process"
@@ -15,15 +15,29 @@ import (
 // files that macOS leaves everywhere are the exception: they would keep the directories that a node has
 // created from being deleted, and a new node would take those directories for damaged data.
 
-const snapshotDir = "snapshots/[0-9]*-[0-9]*-[0-9]*"
+const snapshotDir = `snapshots/[0-9]+-[0-9]+-[0-9]+(\.tmp)?`
 
-// These patterns match what a node creates in its data directory, in the order of deletion. node.json is
-// last, because it identifies the other files as the node's data.
+// These expressions match paths in a node's data directory. They are exact, so that they match no copy,
+// such as "snapshots/2-9-1 copy".
 var (
-	dataFiles   = []string{snapshotDir + "/meta.json", snapshotDir + "/state.bin", "log/*-*.wal", "raft.db", ".raft.db-*", ".node.json-*", "node.json"}
-	hiddenFiles = []string{snapshotDir + "/.DS_Store", "snapshots/.DS_Store", "log/.DS_Store", snapshotDir + "/._*", "snapshots/._*", "log/._*"}
-	dataDirs    = []string{snapshotDir, "snapshots", "log"}
+	dataFile   = regexp.MustCompile(`^(node\.json|raft\.db|\.(node\.json|raft\.db)-[0-9]+|log/[0-9]+-[0-9a-f]+\.wal|` + snapshotDir + `/(meta\.json|state\.bin))$`)
+	hiddenFile = regexp.MustCompile(`^(log|snapshots|` + snapshotDir + `)/(\.DS_Store|\._[^/]*)$`)
+	dataDir    = regexp.MustCompile(`^(log|snapshots|` + snapshotDir + `)$`)
 )
+
+// contents lists the paths in a node's data directory, relative to that directory and with slashes. It
+// looks only into the subdirectories that a node creates, and lists each after its contents.
+func (d *directory) contents(node, dir string) (names []string) {
+	entries, _ := os.ReadDir(d.path(node, dir)) // what cannot be listed is kept
+	for _, entry := range entries {
+		name := path.Join(dir, entry.Name())
+		if dataDir.MatchString(name) {
+			names = append(names, d.contents(node, name)...)
+		}
+		names = append(names, name)
+	}
+	return names
+}
 
 // hasData reports whether the directory with the node's name contains the data of that node.
 func (d *directory) hasData(node string) bool {
@@ -48,15 +62,18 @@ func ownFiles(node string) []string { return []string{node + ".log", node + ".pi
 // deleteNode deletes the files that the node and this command have written, each by name. A directory
 // that contains any other file is kept.
 func (d *directory) deleteNode(node string) {
-	patterns := hiddenFiles
-	if d.hasData(node) {
-		patterns = slices.Concat(hiddenFiles, dataFiles)
+	hasData := d.hasData(node)
+	for _, name := range d.contents(node, ".") {
+		switch {
+		case name == "node.json": // it identifies the other files as the node's data, so it is deleted last
+		case hiddenFile.MatchString(name), hasData && dataFile.MatchString(name):
+			d.deleteFiles(path.Join(node, name))
+		case dataDir.MatchString(name):
+			d.deleteEmptyDirs(path.Join(node, name))
+		}
 	}
-	for _, pattern := range patterns {
-		d.deleteFiles(node + "/" + pattern)
-	}
-	for _, pattern := range dataDirs {
-		d.deleteEmptyDirs(node + "/" + pattern)
+	if hasData {
+		d.deleteFiles(node + "/node.json")
 	}
 	d.deleteFiles(ownFiles(node)...)
 	d.deleteEmptyDirs(node)
@@ -65,19 +82,13 @@ func (d *directory) deleteNode(node string) {
 // foreignFiles returns the paths in a node's data directory that deleteNode keeps, and with which a new node
 // would not start. A node ignores the hidden files at the top of its directory.
 func (d *directory) foreignFiles(node string) (names []string) {
-	for _, pattern := range []string{"[^.]*", "log/*", "snapshots/*", snapshotDir + "/*"} {
-		for _, name := range d.glob(node + "/" + pattern) {
-			own := slices.Concat(hiddenFiles, dataFiles)
-			if info, err := os.Stat(d.path(name)); err == nil && info.IsDir() {
-				own = append(slices.Clone(dataDirs), "lost+found")
-			}
-			isOwn := slices.ContainsFunc(own, func(pattern string) bool {
-				matches, _ := path.Match(node+"/"+pattern, name)
-				return matches
-			})
-			if !isOwn {
-				names = append(names, name)
-			}
+	for _, name := range d.contents(node, ".") {
+		isOwn := dataFile.MatchString(name) || hiddenFile.MatchString(name)
+		if info, err := os.Stat(d.path(node, name)); err == nil && info.IsDir() {
+			isOwn = dataDir.MatchString(name) || name == "lost+found"
+		}
+		if !isOwn && name[0] != '.' {
+			names = append(names, path.Join(node, name))
 		}
 	}
 	return names

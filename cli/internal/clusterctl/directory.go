@@ -68,6 +68,11 @@ func exists(path string) bool {
 	return err == nil
 }
 
+// existing returns those of the names that exist in the directory.
+func (d *directory) existing(names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !exists(d.path(name)) })
+}
+
 func (d *directory) read(name string) (content []byte, err error) {
 	err = oserr.RetryWhileOpen(func() error {
 		content, err = os.ReadFile(d.path(name))
@@ -97,28 +102,18 @@ func (d *directory) write(name, content string) error {
 
 const temporaryFile = ".cluster.new"
 
-// deleteFiles deletes the files that match the patterns, but no directories. A file that cannot be deleted
-// stays.
-func (d *directory) deleteFiles(patterns ...string) { d.deleteMatches(patterns, false) }
+// deleteFiles deletes the files with these names, but no directories. A file that cannot be deleted stays.
+func (d *directory) deleteFiles(names ...string) { d.deleteAll(names, false) }
 
-// deleteEmptyDirs deletes the empty directories that match the patterns, but no links to directories.
-func (d *directory) deleteEmptyDirs(patterns ...string) { d.deleteMatches(patterns, true) }
+// deleteEmptyDirs deletes the empty directories with these names, but no links to directories.
+func (d *directory) deleteEmptyDirs(names ...string) { d.deleteAll(names, true) }
 
-func (d *directory) deleteMatches(patterns []string, dirs bool) {
-	for _, pattern := range patterns {
-		for _, name := range d.glob(pattern) {
-			if info, err := os.Lstat(d.path(name)); err == nil && info.IsDir() == dirs {
-				_ = oserr.RetryWhileOpen(func() error { return os.Remove(d.path(name)) })
-			}
+func (d *directory) deleteAll(names []string, dirs bool) {
+	for _, name := range names {
+		if info, err := os.Lstat(d.path(name)); err == nil && info.IsDir() == dirs {
+			_ = oserr.RetryWhileOpen(func() error { return os.Remove(d.path(name)) })
 		}
 	}
-}
-
-// glob returns the matching paths, relative to the directory and with slashes. The name of the
-// directory itself is not a pattern.
-func (d *directory) glob(pattern string) []string {
-	names, _ := fs.Glob(os.DirFS(d.dir), pattern) // the patterns are valid
-	return names
 }
 
 // canonical returns the absolute path of a directory without symbolic links, even if the directory

@@ -164,11 +164,9 @@ func (c *cluster) checkBinary() error {
 // checkNames fails if an existing file has a name that a new cluster needs, because wipe later deletes
 // files by those names. Data that was left by a node with the same ID is allowed.
 func (c *cluster) checkNames() error {
-	taken := c.glob("size")
+	taken := c.existing("size")
 	for _, node := range c.nodes.without(c.nodes.where(c.hasData)...) {
-		for _, name := range append(ownFiles(node), node+"/node.json") {
-			taken = append(taken, c.glob(name)...)
-		}
+		taken = append(taken, c.existing(append(ownFiles(node), node+"/node.json")...)...)
 		taken = append(taken, c.foreignFiles(node)...)
 	}
 	if len(taken) > 0 {

@@ -56,9 +56,15 @@ func (c *cluster) stop(args []string) error {
 	return nil
 }
 
-// filesOfLiveCluster matches the files that lose their meaning when the cluster is stopped, apart from
+// filesOfLiveCluster lists the files that lose their meaning when the cluster is stopped, apart from
 // those of single nodes.
-var filesOfLiveCluster = []string{".cluster.host", ".partition", ".n[1-9].pending"}
+var filesOfLiveCluster = func() []string {
+	names := []string{".cluster.host", ".partition"}
+	for _, node := range possibleNodes {
+		names = append(names, pendingFile(node))
+	}
+	return names
+}()
 
 // shutDown stops nodes gracefully, and kills those that take too long.
 func (c *cluster) shutDown(procs processSet) error {
