@@ -24,7 +24,7 @@ Options:
 USAGE
 }
 
-labs=("$repo"/scripts/labs/[0-9][0-9]-*.sh)
+find_labs
 
 # verdict_of LAB: prints the verdict of the lab's latest run.
 verdict_of() { [[ -f $lab_results/$1.json ]] && field "$(<"$lab_results/$1.json")" verdict; }

@@ -112,3 +112,23 @@ build_if_missing() {
   echo "$binary is missing; building it with: make build"
   make -C "$repo" --no-print-directory build
 }
+
+# original_of PATH...: prints the shortest path. The paths are a file and its copies, to whose names a
+# desktop or a synchronization program has added something, as in "03-pause 2.sh".
+original_of() {
+  local path shortest=$1
+  for path; do
+    ((${#path} >= ${#shortest})) || shortest=$path
+  done
+  printf '%s\n' "$shortest"
+}
+
+# find_labs: stores the script of each lab in the array labs.
+find_labs() {
+  local script name
+  labs=()
+  for script in "$repo"/scripts/labs/[0-9][0-9]-*.sh; do
+    name=${script##*/}
+    [[ $script != "$(original_of "$repo/scripts/labs/${name%%-*}"-*.sh)" ]] || labs+=("$script")
+  done
+}

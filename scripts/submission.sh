@@ -20,10 +20,12 @@ cp -R -- ${checks[@]+"${checks[@]}"} "$repo"/examples/exercises/[0-9]-* "$work/$
 COPYFILE_DISABLE=1 tar -C "$work" -czf - "./$name" >"$repo/data/$name.tar.gz"
 
 echo "Hand in data/$name.tar.gz. It contains your code, ${#labs[@]} results of labs and ${#checks[@]} results of exercises."
+# Desktops and editors write these files without any change to the code; see internal/litter.
+litter=(-name '.*' -o -name '*~' -o -name '*:Zone.Identifier' -o -name $'Icon\r' -o -iname desktop.ini -o -iname Thumbs.db -o -name @eaDir -o -name __MACOSX)
 for check in ${checks[@]+"${checks[@]}"}; do
   solution=$(basename "$check" .json) # for example 1-fenced-store.go
   solution=examples/exercises/${solution%%.*}/${solution#*.}
-  if [[ $(find "$repo/$solution" -type f -newer "$check" ! -name '*.md' 2>/dev/null) ]]; then
+  if [[ $(find "$repo/$solution" \( "${litter[@]}" \) -prune -o -type f -newer "$check" ! -name '*.md' -print 2>/dev/null) ]]; then
     echo "Warning: $solution has changed since its last check, so its points below may be out of date."
   fi
 done

@@ -16,16 +16,17 @@ while (($#)); do
       shift
       ;;
     [0-9] | [0-9][0-9])
-      found=("$repo/scripts/labs/$(printf %02d "$((10#$1))")"-*.sh)
-      [[ -f ${found[0]} ]] || die "there is no lab $1; see: scripts/lab.sh list"
-      scripts+=("${found[@]}")
+      script=$(original_of "$repo/scripts/labs/$(printf %02d "$((10#$1))")"-*.sh)
+      [[ -f $script ]] || die "there is no lab $1; see: scripts/lab.sh list"
+      scripts+=("$script")
       ;;
     *) die "unknown argument \"$1\"; see: scripts/lab.sh help" ;;
   esac
   shift
 done
+find_labs
 if ((${#scripts[@]} == 0)); then
-  for script in "$repo"/scripts/labs/[0-9][0-9]-*.sh; do
+  for script in "${labs[@]}"; do
     [[ " $slow " == *" $(basename "$script" | cut -c 1-2) "* ]] || scripts+=("$script")
   done
 fi
@@ -59,7 +60,12 @@ fi
 
 log=$repo/data/labs/all${delay:+/delay-$delay} # separate from the student's results
 mkdir -p "$log"
-rm -f -- "$log"/*.failed "$log"/*.txt
+failures=() # the files that try_lab creates for failed runs
+for script in "${labs[@]}"; do
+  name=$log/$(basename "$script" .sh)
+  rm -f -- "$name"{,--no-protection}.{failed,txt,first-attempt.txt}
+  failures+=("$name"{,--no-protection}.failed)
+done
 runs=()
 for script in "${scripts[@]}"; do
   for protection in with without; do # never empty, because the xargs of macOS drops empty arguments
@@ -71,4 +77,6 @@ done
 export -f try_lab now_ms
 export repo log delay
 printf '%s\0' "${runs[@]}" | xargs -0 -n 3 -P "$jobs" bash -c 'try_lab "$@"' lab
-! compgen -G "$log/*.failed" >/dev/null || die "some labs failed; their output is in $log"
+for file in "${failures[@]}"; do
+  [[ ! -e $file ]] || die "some labs failed; their output is in $log"
+done

@@ -76,7 +76,8 @@ begin_lab() {
   mkdir -p "$lab_results" "$labs_running" || exit 3
   printf '%s\n' "$private_dir" "$(arguments_of $$)" >"$labs_running/$$" || exit 3
   if ports_free "$wanted"; then LEASEHOLD_BASE_PORT=$wanted; fi
-  page=$(compgen -G "docs/labs/${lab%%-*}-*.md") || exit 3
+  page=$(original_of "docs/labs/${lab%%-*}"-*.md)
+  [[ -f $page ]] || exit 3
   sed -n '2s/^# //p' "$lab_script" | fold -s -w 100
   say "" "The page for this lab is $page."
   from_page "In the Raft paper"
@@ -163,7 +164,9 @@ save_result() {
 clean_up_after_killed_labs() {
   local file directory pid arguments
   for file in "$labs_running"/*; do
-    [[ -s $file ]] || continue # there is no file, or it is still being written
+    # A lab names its file after its process ID. A copy of that file would look like a killed lab.
+    [[ ${file##*/} != *[!0-9]* ]] || continue
+    [[ -s $file ]] || continue # it is still being written
     { read -r directory && read -r arguments; } <"$file" || true
     [[ ! $arguments || $(arguments_of "${file##*/}") != "$arguments" ]] || continue # the lab is still running
     [[ $directory == */leasehold.?????? ]] || { rm -f -- "$file" && continue; } # the file is incomplete
