@@ -249,7 +249,7 @@ func TestGrade_ACopyNeverReplacesTheRealResult(t *testing.T) {
 			"exercises/1-fenced-store.go.json":             storeResult(3),
 			"exercises/1-fenced-store.go" + mark + ".json": storeResult(6),
 		})
-		rows, stderr := gradeAsCSV(t, 1, dir)
+		rows, stderr := gradeAsCSV(t, 0, dir)
 		if rows[0][totalColumn] != "15" || strings.Count(stderr, mark+".json: ignored") != 2 {
 			t.Errorf("with copies marked %q, got %q; want 3 points for the lab, 12 for the exercise, and both copies reported", mark, rows[0])
 		}

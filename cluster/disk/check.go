@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/internal/litter"
 	"leasehold/internal/oserr"
 )
 
@@ -112,7 +114,7 @@ func (f *Folder) checkEmpty() error {
 	for _, e := range entries {
 		name := e.Name()
 		switch {
-		case isHarmless(name):
+		case litter.Is(name):
 		case name == databaseFile || name == segmentsDir || name == snapshotsDir:
 			empty, err := f.isEmpty(name)
 			if err != nil {
@@ -143,7 +145,9 @@ func (f *Folder) isEmpty(name string) (bool, error) {
 		return false, fmt.Errorf("read %s: %w", name, cause(err))
 	}
 	// Raft creates the file permTest to test its write permission, and a crash may leave it behind.
-	isData := func(e fs.DirEntry) bool { return e.Name() != "permTest" && !isHarmless(e.Name()) }
+	isData := func(e fs.DirEntry) bool {
+		return e.Name() != "permTest" && !litter.Is(e.Name()) && !holdsOnlyLitter(filepath.Join(f.path(name), e.Name()))
+	}
 	return !slices.ContainsFunc(entries, isData), nil
 }
 

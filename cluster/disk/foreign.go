@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"leasehold/internal/litter"
@@ -59,6 +60,9 @@ func looksLikeCopy(e fs.DirEntry) bool {
 	return !litter.Is(e.Name()) && likeOwnFile.MatchString(e.Name())
 }
 
-// isHarmless reports whether a name may exist in a directory that counts as empty. iCloud leaves a hidden
-// placeholder for a file that it has moved to its servers, and that file may be a node's data.
-func isHarmless(name string) bool { return litter.Is(name) && !strings.HasSuffix(name, ".icloud") }
+// holdsOnlyLitter reports whether a directory would be empty without its litter.
+func holdsOnlyLitter(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	isOther := func(e fs.DirEntry) bool { return !litter.Is(e.Name()) }
+	return err == nil && len(entries) > 0 && !slices.ContainsFunc(entries, isOther)
+}

@@ -164,7 +164,7 @@ func TestFolder_OnlyACopyOfASegment_RefusesAndNamesTheSegment(t *testing.T) {
 
 func TestFolder_IsFresh_IgnoresLitterButNoTraceOfData(t *testing.T) {
 	for name, want := range map[string]bool{
-		"desktop.ini": true, "Thumbs.db": true, "log/.DS_Store": true, "snapshots/desktop.ini": true,
+		"desktop.ini": true, "Thumbs.db": true, "log/.DS_Store": true, "snapshots/2-9-1767225600000/desktop.ini": true,
 		"node 2.json": false, ".node.json.icloud": false, "log/.00000000000000000001-0000000000000000.wal.icloud": false,
 	} {
 		f := &Folder{Path: t.TempDir()}

@@ -206,7 +206,7 @@ func (s *snapshotFile) removeOnError(err error) error {
 }
 
 // snapshotNames lists the snapshots whose directory names have the given suffix, newest first. The
-// returned names do not include the suffix.
+// returned names do not include the suffix. A directory that only litter has kept is a deleted snapshot.
 func (f *Folder) snapshotNames(suffix string) ([]string, error) {
 	entries, err := os.ReadDir(f.path(snapshotsDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -214,7 +214,9 @@ func (f *Folder) snapshotNames(suffix string) ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		if name, ok := strings.CutSuffix(e.Name(), suffix); ok && e.IsDir() && snapshotName.MatchString(name) {
+		name, hasSuffix := strings.CutSuffix(e.Name(), suffix)
+		isSnapshot := hasSuffix && e.IsDir() && snapshotName.MatchString(name)
+		if isSnapshot && !holdsOnlyLitter(filepath.Join(f.path(snapshotsDir), e.Name())) {
 			names = append(names, name)
 		}
 	}

@@ -1,6 +1,6 @@
 // Package litter recognizes the names that desktops, archives and synchronization programs add to a
-// directory. It is for directories whose names a user chooses. A reader of files that leasehold has
-// named accepts exactly those names instead.
+// directory. A reader of files that leasehold has named accepts exactly those names. This package is for
+// the other cases: a user chooses the names, or a directory must be empty.
 package litter
 
 import (
@@ -13,10 +13,11 @@ import (
 var systemNames = []string{"__macosx", "icon\r", "desktop.ini", "thumbs.db", "@eadir", "lost+found"}
 
 // Is reports whether a file or directory is hidden, or is the metadata of a system and therefore
-// nobody's work.
+// nobody's work. A placeholder that iCloud leaves for a file on its servers is hidden, but is not litter.
 func Is(name string) bool {
 	name = strings.ToLower(name)
-	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, ":zone.identifier") || slices.Contains(systemNames, name)
+	isHidden := strings.HasPrefix(name, ".") && !strings.HasSuffix(name, ".icloud")
+	return isHidden || strings.HasSuffix(name, ":zone.identifier") || slices.Contains(systemNames, name)
 }
 
 // copyMark matches the start of what programs add to the name of a copy, as in "a 2", "a(1)",

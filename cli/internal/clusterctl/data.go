@@ -7,13 +7,14 @@ import (
 	"path/filepath"
 	"regexp"
 
+	"leasehold/internal/litter"
 	"leasehold/internal/plain"
 	"leasehold/internal/process"
 )
 
 // This file tells the files of a node from the files of the user, which are never deleted. The hidden
 // files that macOS leaves everywhere are the exception: they would keep the directories that a node has
-// created from being deleted, and a new node would take those directories for damaged data.
+// created from being deleted.
 
 const snapshotDir = `snapshots/[0-9]+-[0-9]+-[0-9]+(\.tmp)?`
 
@@ -80,14 +81,14 @@ func (d *directory) deleteNode(node string) {
 }
 
 // foreignFiles returns the paths in a node's data directory that deleteNode keeps, and with which a new node
-// would not start. A node ignores the hidden files at the top of its directory.
+// would not start. A node ignores litter.
 func (d *directory) foreignFiles(node string) (names []string) {
 	for _, name := range d.contents(node, ".") {
-		isOwn := dataFile.MatchString(name) || hiddenFile.MatchString(name)
+		isOwn := dataFile.MatchString(name)
 		if info, err := os.Stat(d.path(node, name)); err == nil && info.IsDir() {
-			isOwn = dataDir.MatchString(name) || name == "lost+found"
+			isOwn = dataDir.MatchString(name)
 		}
-		if !isOwn && name[0] != '.' {
+		if !isOwn && !litter.Is(path.Base(name)) {
 			names = append(names, path.Join(node, name))
 		}
 	}

@@ -53,7 +53,7 @@ func (s *Student) reportInconclusive() {
 
 // readExercises counts the results that the student has submitted.
 func (g Grader) readExercises(s *Student, sub submission) {
-	for _, file := range sub.jsonFiles(exerciseResultDirs) {
+	for _, file := range sub.jsonFiles(s, exerciseResultDirs) {
 		if err := g.readExercise(s, sub, file); err != nil {
 			s.problem(fmt.Errorf("%s: %w", file, err))
 		}
@@ -72,9 +72,6 @@ func (g Grader) readExercise(s *Student, sub submission, file string) error {
 	if !g.Counts(r.Exercise) {
 		return nil
 	}
-	if err := sub.checkOriginal(file); err != nil {
-		return err
-	}
 	r.Answers = nil // only a check may report verdicts beside answers
 	if stages := s.Exercises[i].Stages; r.Stages != stages || r.Passed < 0 || int(r.Passed) > stages {
 		return fmt.Errorf("claims %d of %d stages, but the exercise has %d", r.Passed, r.Stages, stages)
@@ -91,14 +88,7 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 		}
 		claimed := s.Exercises[i].Points
 		s.Exercises[i] = notSubmitted(e)
-		var dirs []string
-		for _, dir := range sub.solutions(e.Name) {
-			if err := sub.checkOriginal(dir); err != nil {
-				s.problem(fmt.Errorf("%s: %w", dir, err))
-			} else {
-				dirs = append(dirs, dir)
-			}
-		}
+		dirs := sub.solutions(s, e.Name)
 		if hasAnswerFiles(e, sub.dir) { // as the playground saves them
 			dirs = slices.Insert(dirs, 0, ".")
 		}

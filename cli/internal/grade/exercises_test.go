@@ -56,7 +56,7 @@ func TestGrade_ChecksEveryLanguageButNoCopyOrLitter(t *testing.T) {
 			return exercise.Result{Verdict: exercise.Failed, Stages: 5, FailedStage: "first"}
 		},
 	}.Grade(dir)
-	if want := []string{"go", "go-v2", "python"}; !slices.Equal(checked, want) || len(s.Problems) != 3 {
-		t.Errorf("checked %q with the problems %q, want %q and a problem for each of the three copies", checked, s.Problems, want)
+	if want := []string{"go", "go-v2", "python"}; !slices.Equal(checked, want) || len(s.Problems) != 0 || len(s.Copies) != 3 {
+		t.Errorf("checked %q with the problems %q and the copies %q, want %q, no problem and three copies", checked, s.Problems, s.Copies, want)
 	}
 }

@@ -42,7 +42,7 @@ func (r Result) Guessed() (right, asked int) {
 
 // gradeLabs reads and counts the lab results.
 func (s *Student) gradeLabs(sub submission) {
-	for _, file := range sub.jsonFiles(labDirs) {
+	for _, file := range sub.jsonFiles(s, labDirs) {
 		if err := s.addLab(sub, file); err != nil {
 			s.problem(fmt.Errorf("%s: %w", file, err))
 		}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -56,41 +57,59 @@ func (sub submission) path(name string) string { return filepath.Join(sub.dir, n
 // Every part of a submission is optional, so a missing directory is empty.
 func (sub submission) list(dir string) []fs.DirEntry {
 	entries, _ := os.ReadDir(sub.path(dir))
-	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return litter.Is(e.Name()) || e.Name()[0] == '_' })
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return litter.Is(e.Name()) || strings.ContainsAny(e.Name()[:1], "._") })
 }
 
-// checkOriginal returns an error if a file or directory is a copy of another one beside it.
-func (sub submission) checkOriginal(name string) error {
-	for _, other := range sub.list(filepath.Dir(name)) {
-		if litter.IsCopy(filepath.Base(name), other.Name()) {
-			return fmt.Errorf("ignored, because it is a copy of %s", other.Name())
+// isCopy reports whether a result file or a directory is named like a copy of another one beside it.
+func (sub submission) isCopy(name string) bool {
+	dir, base := filepath.Split(name)
+	extension := ""
+	if strings.HasSuffix(base, ".json") {
+		extension = ".json"
+	}
+	for end := 1; end < len(base); end++ {
+		if original := base[:end] + extension; litter.IsCopy(base, original) {
+			if _, err := os.Stat(sub.path(dir + original)); err == nil {
+				return true
+			}
 		}
 	}
-	return nil
+	return false
 }
 
-// jsonFiles lists the shorter names of each directory first, so that a file precedes its copies.
-func (sub submission) jsonFiles(dirs []string) []string {
+// ownResultName matches the start of the names that labs and exercises give their results. A student may
+// have renamed a result with any other name, so two such files may be different results.
+var ownResultName = regexp.MustCompile(`^[0-9]+-[a-z]`)
+
+// jsonFiles returns the result files in the directories, and adds the copies of such files to s.
+func (sub submission) jsonFiles(s *Student, dirs []string) []string {
 	var files []string
 	for _, dir := range dirs {
-		entries := sub.list(dir)
-		slices.SortStableFunc(entries, func(a, b fs.DirEntry) int { return len(a.Name()) - len(b.Name()) })
-		for _, entry := range entries {
-			if strings.HasSuffix(entry.Name(), ".json") {
-				files = append(files, filepath.Join(dir, entry.Name()))
+		for _, entry := range sub.list(dir) {
+			switch file := filepath.Join(dir, entry.Name()); {
+			case !strings.HasSuffix(file, ".json"):
+			case ownResultName.MatchString(entry.Name()) && sub.isCopy(file):
+				s.Copies = append(s.Copies, file)
+			default:
+				files = append(files, file)
 			}
 		}
 	}
 	return files
 }
 
-// solutions returns the directories with the code of an exercise, one for each language.
-func (sub submission) solutions(name string) []string {
+// solutions returns the directories with the code of an exercise, one for each language. It adds
+// the copies of such directories to s.
+func (sub submission) solutions(s *Student, name string) []string {
 	var dirs []string
 	for _, parent := range solutionDirs {
 		for _, entry := range sub.list(filepath.Join(parent, name)) {
-			if entry.IsDir() {
-				dirs = append(dirs, filepath.Join(parent, name, entry.Name()))
+			switch dir := filepath.Join(parent, name, entry.Name()); {
+			case !entry.IsDir():
+			case sub.isCopy(dir):
+				s.Copies = append(s.Copies, dir)
+			default:
+				dirs = append(dirs, dir)
 			}
 		}
 	}
