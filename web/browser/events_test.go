@@ -68,15 +68,22 @@ func TestEvents_StreamResumesOnAnotherNode(t *testing.T) {
 	p.waitForText("#events", "stopped responding")
 }
 
+// The successor needs only one of the two other votes, so it may win before or after the old leader steps
+// down. The test therefore finds the rows by their text, not by their position.
 func TestEvents_ReplayElection(t *testing.T) {
 	c := startCluster(t, 3, append([]string{"--lab"}, steady...)...)
-	p := open(t, c.leader().url+"/#events")
+	old := c.leader()
+	successor := c.others(old)[0]
+	p := open(t, old.url+"/#events")
 	p.waitForText("#events", "New leader")
-	c.call("POST", "/v1/transfer", struct{}{}, nil)
-	p.waitForText("#events [aria-rowindex='2']", c.leader().ID+" won term")
-	p.clickIn("#events [aria-rowindex='2']", "Replay election")
+	c.call("POST", "/v1/transfer", map[string]string{"to": successor.ID}, nil)
+	p.waitForText("#events", old.ID+" is no longer the leader")
+
+	const row = "[...document.querySelectorAll('#events [aria-rowindex]')].find((e) => e.textContent.includes(%s))"
+	p.clickElement("Replay election", format(row+"?.querySelector('button')", successor.ID+" won term"))
 	p.waitFor("location.hash === '#cluster'")
 	p.waitForStatus("Replay")
+	p.waitForText(".time", successor.ID+" wins")
 }
 
 func TestEvents_DateAnEarlierCrashBeforeTheElectionThatItCaused(t *testing.T) {

@@ -11,6 +11,7 @@ import { lastElection, milestones } from '../model/milestones.mjs';
 import { recordElection } from '../model/recording.mjs';
 import { cellFinder, firstConflict } from '../model/table.mjs';
 import { chaptersOf } from '../scenarios/crash.mjs';
+import { replaySummary } from '../view/cluster/replay.mjs';
 import { FakeNode, failover, fakeNodes, pollAll } from './raftfixtures.mjs';
 
 const recordingOf = (history) => recordElection(history, lastElection(milestones(history, Infinity)));
@@ -85,6 +86,27 @@ test('a leader that is slow to store a higher term has not lost its majority', (
   n1.vote(1300, 3, 'n2');
   assert.equal(marksOf(pollAll([n1, n2], 2000), 'stepped-down')[0].alone, false);
 });
+
+for (const [order, steppedDownAt] of [['before', 1004], ['after', 1014]]) {
+  test(`a transfer is replayed as an election if the old leader steps down ${order} its successor wins`, () => {
+    const nodes = fakeNodes(3);
+    const [n1, n2, n3] = nodes;
+    n1.call(n2, { rpc: 'timeout_now', request_term: 2 }, [999, 999.5, 1000]);
+    win(n2, [n3], 1000, 3);
+    n2.call(n1, { ...request('request_vote', 3), transfer: true }, [1002.1, steppedDownAt - 0.1, 1016]);
+    n2.records.findLast(({ type }) => type === 'sent').role = 'candidate'; // n2 sent that request before it won
+    n1.become(steppedDownAt, 'follower');
+    n1.vote(steppedDownAt + 1, 3, 'n2');
+    const history = pollAll(nodes, 2000);
+    assert.deepEqual(marksOf(history, 'stepped-down').map(({ node, alone }) => [node, alone]), [['n1', false]]);
+
+    const recording = recordingOf(history);
+    assert.match(replaySummary(recording), /^The election took/);
+    const rolesAt = (t) => clusterAt(recording.history, t).nodes.map(({ role }) => role).join();
+    assert.deepEqual([recording.from, recording.to].map(rolesAt), ['leader,follower,follower', 'follower,leader,follower']);
+    assert.equal(clusterAt(recording.history, 1012).leader.id, 'n2', 'the leader of the higher term counts');
+  });
+}
 
 test('the end of one of two cuts is not a new split', () => {
   const nodes = fakeNodes(5);
