@@ -263,9 +263,16 @@ type status struct {
 	Role          string
 	Term          uint64
 	CommitIndex   uint64 `json:"commit_index"`
+	AppliedIndex  uint64 `json:"applied_index"`
 	LastIndex     uint64 `json:"last_index"`
 	SnapshotIndex uint64 `json:"snapshot_index"`
 	Faults        []struct{ Fault string }
+	Peers         []peerStatus
+}
+
+type peerStatus struct {
+	ID        string
+	Reachable bool
 }
 
 // status reads /v1/status. It gives up quickly, because a paused node never responds.
@@ -274,6 +281,26 @@ func (n *node) status() (s status, err error) {
 	defer cancel()
 	err = n.requestContext(ctx, "GET", "/v1/status", nil, &s)
 	return s, err
+}
+
+// waitUntil waits until the node's status meets a condition. The description completes a sentence that
+// starts with the node's ID.
+func (n *node) waitUntil(description string, condition func(status) bool) {
+	n.cluster.t.Helper()
+	eventually(n.cluster.t, func() error {
+		s, err := n.status()
+		if err == nil && !condition(s) {
+			return fmt.Errorf("waiting until %s %s; its status is %+v", n.ID, description, s)
+		}
+		return err
+	})
+}
+
+// waitUntilApplied waits until the node has applied an entry. A response from the leader does not prove
+// that a particular follower has even received that entry.
+func (n *node) waitUntilApplied(index uint64) {
+	n.cluster.t.Helper()
+	n.waitUntil(fmt.Sprint("has applied entry ", index), func(s status) bool { return s.AppliedIndex >= index })
 }
 
 type logEntry struct {

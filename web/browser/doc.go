@@ -16,4 +16,5 @@
 //	p.click("Leases")
 //
 // The tests share a busy machine. They wait for conditions, and never assert how long something takes.
+// They assume no order between events on different nodes, unless Raft or an earlier wait forces it.
 package browser

@@ -25,9 +25,10 @@ func inBothModes(t *testing.T, test func(t *testing.T, flags []string)) {
 func checkLeases(p *page, c *cluster, prefix string) {
 	p.t.Helper()
 	p.showView("Leases")
+	// The other client writes first, because it retries until a new leader serves requests. The UI does not.
+	c.acquire(prefix+"theirs", "bob")
 	acquireInUI(p, prefix+"mine")
 	p.waitFor("!document.querySelector('dialog')") // the dialog would stay open after an error
-	c.acquire(prefix+"theirs", "bob")
 	for _, view := range []string{"Leases", "Events", "Cluster"} {
 		p.showView(view)
 		p.waitForText("main", prefix+"mine")
@@ -51,7 +52,8 @@ func TestUI_SurvivesTheNodeThatServedIt(t *testing.T) {
 
 		p.expectDown(home)
 		home.kill()
-		p.waitForStatus("2 of 3 nodes up", "Leader: "+c.leader().ID)
+		p.waitForStatus("2 of 3 nodes up")
+		p.waitForLeader(c)
 		checkLeases(p, c, "after-")
 
 		home.start()
@@ -95,7 +97,8 @@ func TestUI_ReportsTheLossOfTheQuorum(t *testing.T) {
 	p.waitFor("document.title.startsWith('No quorum')")
 
 	followers[0].start()
-	p.waitForStatus("3 of 5 nodes up", "Leader: "+c.leader().ID)
+	p.waitForStatus("3 of 5 nodes up")
+	p.waitForLeader(c)
 	checkLeases(p, c, "after-")
 
 	for _, n := range c.others(followers[1], followers[2]) {
@@ -117,7 +120,8 @@ func TestUI_ShowsAClusterThatIsForming(t *testing.T) {
 		for _, n := range c.others(first) {
 			n.start()
 		}
-		p.waitForStatus("3 of 3 nodes up", "Leader: "+c.leader().ID)
+		p.waitForStatus("3 of 3 nodes up")
+		p.waitForLeader(c)
 		p.waitFor("!document.querySelector('.notices')")
 		checkLeases(p, c, "after-")
 	})
@@ -159,7 +163,8 @@ func TestUI_ForgetsAWipedCluster(t *testing.T) {
 		p.waitForStatus("The cluster is forming")
 		c.node("n2").start()
 		c.node("n3").start()
-		p.waitForStatus("3 of 3 nodes up", "Leader: "+c.leader().ID)
+		p.waitForStatus("3 of 3 nodes up")
+		p.waitForLeader(c)
 		checkLeases(p, c, "new-")
 		checkForgotten(p, "old-")
 	})
@@ -171,7 +176,7 @@ func TestUI_ReadsTheLogAgainAfterAWipe(t *testing.T) {
 	// The row of n1 shows the term and the kind of each entry: the configuration, the leader's no-op, and
 	// the "lead" entry with which a leader takes over the lease timers.
 	const row = "n1 1 config 2 no-op 2 lead"
-	c := startCluster(t, 1)
+	c := startCluster(t, 1, steady...)
 	n := c.leader()
 	p := open(t, n.url)
 	p.waitForText("main", row)

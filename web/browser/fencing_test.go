@@ -175,7 +175,9 @@ func TestFencingShowsWhatTheLogProvesAboutAPausedProcess(t *testing.T) {
 	// After this read, the process works for 3 s, which leaves time to stop it before it writes.
 	paused.waitFor(`"event":"read"`)
 	paused.signal(syscall.SIGSTOP)
-	token := c.readLease("jobs/count").Token
+	// The lease may have expired already, so the token comes from the log.
+	log := leader.raftLog()
+	token := log[slices.IndexFunc(log, func(e logEntry) bool { return e.Holder == name })].Index
 	startHolder(t, leader, "bob", "--wait", "10m")
 	p.waitForText(".truth", "bob holds the lease.")
 	p.waitForText(".belief", "The log cannot tell.")

@@ -127,6 +127,8 @@ func TestFreePlay_ListsCommandsThatRepeatIt(t *testing.T) {
 	p.choose("n1", "Send all entries")
 	p.waitForText(".transcript", "fault heal f2 --server")
 	p.waitForText(".list", "bob") // bob holds the lease, although his response was outcome_unknown
+	// n2 needs bob's entry to win the next election, but a commit does not need n2.
+	p.waitForLogs("1 2 2 2", "1 2 2 2", "1 2 2 2", "1 2 2 2", "1 2 2")
 
 	p.do(chromedp.Reload())
 	p.waitForStatus("5 of 5 nodes up")

@@ -46,6 +46,7 @@ func (c *cluster) readLease(name string) (l leaseState) {
 func TestLeases_AcquireRenewRelease(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	p := open(t, c.others(c.leader())[0].url+"/#leases")
+	p.waitForLeader(c)
 	p.waitForText(".table-note", "No lease is held")
 
 	p.expectStatus(400, "/v1/acquire")
@@ -95,7 +96,7 @@ func TestLeases_QueueSurvivesANewLeaderAndARevoke(t *testing.T) {
 	p.expectStatus(503, "/v1/acquire")
 	p.expectDown(old) // it may close the connections of its waiters
 	c.call("POST", "/v1/transfer", struct{}{}, nil)
-	p.waitForStatus("Leader: " + c.leader().ID)
+	p.waitForLeader(c)
 	p.clickIn(".waiters li:first-child", "Leave")
 	p.waitForText(".activity", "bob left the queue")
 
@@ -185,6 +186,7 @@ func TestLeases_AcquireSlots(t *testing.T) {
 	c := startCluster(t, 1, steady...)
 	p := open(t, c.leader().url+"/#leases")
 	p.resize(1366, 768)
+	p.waitForLeader(c)
 	p.click("Acquire")
 	p.click("More options")
 	p.submitDialog("Acquire", fields{"Lease name": "db", "Holder": "alice", "Time to live": "600", "Slots": "1"})
@@ -212,6 +214,7 @@ func TestLeases_AcquireSlots(t *testing.T) {
 func TestLeases_DoubleClickOnReleaseSparesTheNextGrant(t *testing.T) {
 	c := startCluster(t, 1, steady...)
 	p := open(t, c.leader().url+"/#leases")
+	p.waitForLeader(c)
 	p.click("Acquire")
 	p.submitDialog("Acquire", fields{"Lease name": "db/primary", "Holder": "alice", "Time to live": "600"})
 	p.click("Join the queue")
@@ -300,9 +303,10 @@ func TestLeases_FilterSortAndKeyboard(t *testing.T) {
 
 func TestLeases_NoTimerRunsWithoutALeader(t *testing.T) {
 	c := startCluster(t, 3)
-	c.acquire("jobs/a", "alice")
+	token := c.acquire("jobs/a", "alice")
 	leader := c.leader()
 	home, other := c.others(leader)[0], c.others(leader)[1]
+	home.waitUntilApplied(token)
 	p := open(t, home.url+"/#leases")
 	p.waitForText(leaseRows, "of 600 s")
 
@@ -350,12 +354,13 @@ func TestLeases_HostileTextStaysTextAndFits(t *testing.T) {
 func TestLeaseCard_AcquiresSelectsAndRewinds(t *testing.T) {
 	c := startCluster(t, 3, append([]string{"--lab"}, steady...)...)
 	p := open(t, c.leader().url)
+	p.waitForLeader(c)
 	p.fill("Time to live", "600")
 	p.click("Acquire lease")
 	p.waitForText(".lease.on", "of 600 s")
 	p.waitForText(".lease.on .token", fmt.Sprint(c.readLease("jobs/nightly").Token))
 	c.call("POST", "/v1/transfer", struct{}{}, nil)
-	p.waitForStatus("Leader: " + c.leader().ID)
+	p.waitForLeader(c)
 	for _, name := range []string{"a", "b", "c"} {
 		c.acquire(name, "bob")
 	}

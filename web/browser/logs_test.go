@@ -97,6 +97,9 @@ func TestAppendPanel_ExplainsRejections(t *testing.T) {
 	c.run("limit n1 3 n5")
 	c.acquire("a", "alice")
 	c.acquire("b", "alice")
+	for _, n := range []*node{n2, n3, n4} {
+		waitForLastIndex(t, n, 5) // a commit needs only two of them
+	}
 	p.waitForText(".appends [data-node=n5]", "A limit holds back the entries after 3")
 	p.checkLogs(c, "limit")
 	if details := p.texts(".logs :is([data-mark], .next, .match, .previous)"); len(details) > 0 {
@@ -109,6 +112,7 @@ func TestAppendPanel_ExplainsRejections(t *testing.T) {
 	strand(t, n1, 6)
 	c.run("limit n2 3", "timeout n2")
 	waitForLastIndex(t, n2, 7)
+	n3.waitUntil("is in term 3", func(s status) bool { return s.Term == 3 }) // n2 can win without n3
 	c.run("limit n3 3", "limit n3 7 n4", "timeout n3")
 	waitForLastIndex(t, n3, 7)
 	waitForLastIndex(t, n4, 7)

@@ -70,6 +70,7 @@ func TestManualMode_IsControlledFromTheUI(t *testing.T) {
 	p.act(n2, "Send all entries")
 	waitForLastIndex(t, n3, token+2)
 
+	n1.waitUntilApplied(token) // a snapshot covers only applied entries
 	p.clickOn(".node[data-node=n1]")
 	p.waitForText(".menu", "scripts/cluster.sh compact n1")
 	if items := p.texts(".menu button b"); slices.Contains(items, "Make leader") {

@@ -3,6 +3,7 @@ package browser_test
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -50,8 +51,15 @@ func TestNodeMenu_ActsOnRealProcesses(t *testing.T) {
 		p.act(n, step.item)
 		waitForProcess(t, c, n, step.process)
 		p.waitForNode(n, step.drawn)
-		if step.item == "Isolate" {
+		switch step.item {
+		case "Isolate":
 			p.waitForStatus(n.ID + " cut off")
+		case "Reconnect":
+			// The node may follow the leader before it has responded to a probe. Until then, the leader
+			// refuses a transfer to that node.
+			c.leader().waitUntil("reaches "+n.ID, func(s status) bool {
+				return slices.Contains(s.Peers, peerStatus{ID: n.ID, Reachable: true})
+			})
 		}
 	}
 	if leader := c.leader(); leader != n {
@@ -68,6 +76,17 @@ func TestClusterView_WorksByKeyboard(t *testing.T) {
 	next := c.others(c.leader())[0]
 	p := open(t, next.url)
 	p.waitForStatus("Leader: ", "3 of 3 nodes up")
+
+	// Home moves to the start of the timeline, a minute ago, when the nodes were not yet running. This
+	// check comes first, because the others can take longer than a minute on a busy machine.
+	p.tabTo(".scrubber")
+	p.press(kb.Home)
+	p.waitForStatus("Replay")
+	p.waitForNode(next, "No report")
+	p.press(kb.End)
+	p.waitForNode(next, "Follower")
+	p.press(kb.Escape)
+	p.waitFor(`document.activeElement.ariaValueText === 'Live'`)
 
 	node := ".node[data-node=" + next.ID + "]"
 	p.tabTo(node)
@@ -92,7 +111,8 @@ func TestClusterView_WorksByKeyboard(t *testing.T) {
 
 	p.tabTo(".time .btn.main")
 	p.press(kb.Enter)
-	p.waitForText(".time", next.ID+" requests votes")
+	p.waitForStatus("Replay")
+	p.waitForText(".time", next.ID+" wins") // the timing of the election decides which other labels fit
 	p.tabTo(".scrubber")
 	p.press(kb.Home)
 	p.waitFor(`document.activeElement.ariaValueNow === '0'`)
@@ -102,13 +122,6 @@ func TestClusterView_WorksByKeyboard(t *testing.T) {
 	p.waitFor(`document.activeElement.ariaValueNow === '100'`)
 	p.press(kb.Escape)
 	p.waitFor(`document.activeElement.ariaValueText === 'Live'`)
-
-	// Home moves to the start of the timeline, a minute ago, when the nodes were not yet running.
-	p.press(kb.Home)
-	p.waitForStatus("Replay")
-	p.waitForNode(next, "No report")
-	p.press(kb.End)
-	p.waitForNode(next, "Leader")
 
 	p.resize(375, 800)
 	p.checkWidth("the Cluster view on a phone")

@@ -215,6 +215,23 @@ func (p *page) waitForStatus(texts ...string) {
 	}
 }
 
+// waitForLeader waits until the header names the cluster's current leader. It looks up that leader for each
+// attempt, because a second election may follow the first.
+func (p *page) waitForLeader(c *cluster) {
+	p.t.Helper()
+	eventually(p.t, func() error {
+		leader, err := c.findLeader()
+		if err != nil {
+			return err
+		}
+		header, err := evaluate[[]string](p, textsOf, "header .status")
+		if err == nil && !strings.Contains(strings.Join(header, " "), "Leader: "+leader.ID) {
+			return fmt.Errorf("the header shows %q, want the leader %s", header, leader.ID)
+		}
+		return err
+	})
+}
+
 // ---- What the user does ----
 
 // findControl finds the only enabled control with a name inside a scope. The name is the control's

@@ -76,7 +76,8 @@ func curlLines(t *testing.T, file string) []string {
 func TestPlayground_KeepsALeaseThroughCrashes(t *testing.T) {
 	p := openPlayground(t, "")
 	p.waitForStatus("Leader: n", "5 of 5 nodes up")
-	p.enter(curlLines(t, "README.md")[0], `"token": 4,`)
+	p.enter(curlLines(t, "README.md")[0])
+	grant := match(t, `"holder": "alice", "token": \d+,`, p.terminalOutput())[0] // the token depends on the number of elections
 	p.enter(`curl -L 127.0.0.1:8002/v1/acquire -d '{"name":"a","holder":"<b>x</b>","ttl_ms":1000}'`, `"holder": "<b>x</b>",`)
 	p.checkAccessibility("the playground with its terminal")
 
@@ -98,8 +99,8 @@ func TestPlayground_KeepsALeaseThroughCrashes(t *testing.T) {
 	p.waitForStatus("Leader: n", "5 of 5 nodes up")
 	eventually(t, func() error { // A new leader serves reads only after it has committed its first entries.
 		p.enter("curl -L 127.0.0.1:8001/v1/leases/jobs/daily")
-		if got := p.terminalOutput(); !strings.Contains(got, `"holder": "alice", "token": 4,`) {
-			return fmt.Errorf("the lookup printed %s, want alice's lease with token 4", got)
+		if got := p.terminalOutput(); !strings.Contains(got, grant) {
+			return fmt.Errorf("the lookup printed %s, want %s", got, grant)
 		}
 		return nil
 	})
