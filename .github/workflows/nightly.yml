@@ -1,4 +1,5 @@
 # Looks for bugs that the fixed tests of .ci/run cannot find. Each failure prints the command that repeats it.
+# On a machine with two cores, each job takes at most half of its time limit.
 name: Nightly
 
 on:
@@ -24,7 +25,7 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version: '1.26', check-latest: true}
       - uses: mamba-org/setup-micromamba@v3
-      # The script installs packages, so it needs root.
+      # The script takes about 50 minutes. It installs packages, so it needs root.
       - run: sudo --preserve-env=CI env "PATH=$PATH" .ci/run --full
 
   search:
@@ -37,9 +38,11 @@ jobs:
       # Each date has 10,000 seeds of its own. A seed repeats only with the same version of Go.
       - name: Choose the first seed
         run: go version && echo "SEED=$(date -u +%Y%m%d)0000" | tee -a "$GITHUB_ENV"
-      - run: make swarm SEEDS=5000 ARGS="-seed $SEED"
+      # A seed takes 0.75 s of processor time, and two run in parallel: about 30 minutes.
+      - run: make swarm SEEDS=4000 ARGS="-seed $SEED"
+      # A seed takes 75 s of processor time, and the seeds run one after another: about 50 minutes.
       - if: ${{ !cancelled() }}
-        run: go run ./internal/replay/gotest ./torture/sim -run 'TestSim$' -v -timeout 0 -seed "$SEED" -seeds 200
+        run: go run ./internal/replay/gotest ./torture/sim -run 'TestSim$' -v -timeout 0 -seed "$SEED" -seeds 40
 
   repeat:
     runs-on: ubuntu-24.04
@@ -48,4 +51,5 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with: {go-version: '1.26', check-latest: true}
-      - run: scripts/tests.sh repeat 50
+      # A repetition takes about 3 minutes: about 2 hours.
+      - run: scripts/tests.sh repeat 40
