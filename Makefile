@@ -1,7 +1,6 @@
 # `make` or `make help` lists the targets. CONTRIBUTING.md says which tests to run when.
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-SEEDS ?= 2000
 PORT = 8200
 REPOSITORY =
 LAST_RELEASE = $(shell head -n 3 scripts/releases.txt)
@@ -187,9 +186,11 @@ apidiff: ## check that the Go API is compatible with the releases
 kube-elector: ## compile examples/kube-elector (minutes the first time)
 	go -C examples/kube-elector build -buildvcs=false -o /dev/null .
 
-sim: ## simulate clusters of 3 and 5 nodes under faults (SEEDS=2000)
+sim: SEEDS ?= 100
+sim: ## simulate clusters under faults (SEEDS=100, about an hour)
 	@scripts/sim.sh $(SEEDS)
 
+swarm: SEEDS ?= 2000
 swarm: ## search for safety and liveness bugs in Raft (SEEDS=2000)
 	go run ./internal/replay/gotest ./torture/internal/swarm -run 'TestSearch$$' -v -timeout 0 -seeds $(SEEDS) -workers 2 -keep-going $(ARGS)
 

@@ -7,14 +7,15 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 seeds=${1:-}
 if [[ ! $seeds =~ ^[0-9]+$ ]]; then
-  echo "sim.sh: invalid number of seeds \"$seeds\". For example, run: make sim SEEDS=2000" >&2
+  echo "sim.sh: invalid number of seeds \"$seeds\". For example, run: make sim SEEDS=100" >&2
   exit 2
 fi
 half=$(((seeds + 1) / 2))
 
 # run FIRST: simulates half of the seeds, starting at FIRST. A synctest bubble gains nothing from a
 # second processor, so there are two processes with one processor each. Collecting garbage less
-# often makes them faster, and costs about 1 GB per process.
+# often costs about 1 GB per process. It saves little time, because the seeded runtime decides when to
+# collect garbage during a run.
 #
 # A seeded run cannot interrupt its own endless loop. If the process prints nothing for ten minutes,
 # it therefore gets a SIGQUIT, which makes it print its stacks and exit. Its first line is its ID.
@@ -28,7 +29,8 @@ run() {
   }
 }
 
-echo "Simulating $seeds seeds, two at a time. This takes about $(((seeds + 11) / 12)) minutes on two cores; a better estimate follows."
+seconds_per_seed=75 # the average for clusters of three and five nodes
+echo "Simulating $seeds seeds, two at a time. This takes about $(((half * seconds_per_seed + 59) / 60)) minutes on two cores; a better estimate follows."
 go run ./internal/replay/gotest -c -o bin/sim.test ./torture/sim
 cd torture/sim
 

@@ -1,6 +1,6 @@
 // Package sim simulates a whole cluster under many concurrent faults. It runs real nodes, real
 // Raft, the real HTTP API and the real client on an in-memory network, in the virtual time of a
-// testing/synctest bubble. Five simulated minutes take a few seconds, and a goroutine that hangs
+// testing/synctest bubble. Five simulated minutes take about 75 s, and a goroutine that hangs
 // fails the run.
 //
 //	          seed
