@@ -169,8 +169,9 @@ func TestCluster_LitterDoesNotBreakANewNode(t *testing.T) {
 	c.do(t, "start").expect(t, 0)
 	c.write(t, "n1/.notes", "n1/log/.DS_Store", "n1/snapshots/.DS_Store", "n1/snapshots/1-2-3/.DS_Store", "n2/snapshots/.DS_Store")
 	c.do(t, "replace", "n2").expect(t, 0)
-	kept := []string{"n1/desktop.ini", "n2/snapshots/2-9-1767225600000/Thumbs.db", "n3/log/.env", "n3/snapshots/.backup/notes"}
+	kept := []string{"n1/desktop.ini", "n2/snapshots/Thumbs.db", "n3/log/.env", "n3/snapshots/.backup/notes"}
 	c.write(t, kept...)
+	c.write(t, "n2/snapshots/2-9-1767225600000/desktop.ini")
 	c.do(t, "stop").expect(t, 0)
 	c.do(t, "wipe").expect(t, 0)
 	c.holdsOnly(t, append([]string{"n1/.notes"}, kept...)...)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -145,9 +144,7 @@ func (f *Folder) isEmpty(name string) (bool, error) {
 		return false, fmt.Errorf("read %s: %w", name, cause(err))
 	}
 	// Raft creates the file permTest to test its write permission, and a crash may leave it behind.
-	isData := func(e fs.DirEntry) bool {
-		return e.Name() != "permTest" && !litter.Is(e.Name()) && !holdsOnlyLitter(filepath.Join(f.path(name), e.Name()))
-	}
+	isData := func(e fs.DirEntry) bool { return e.Name() != "permTest" && !litter.Is(e.Name()) }
 	return !slices.ContainsFunc(entries, isData), nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 
 	"leasehold/internal/litter"
@@ -58,11 +57,4 @@ func looksLikeCopy(e fs.DirEntry) bool {
 		return !litter.Is(e.Name()) && likeOwnDir.MatchString(e.Name())
 	}
 	return !litter.Is(e.Name()) && likeOwnFile.MatchString(e.Name())
-}
-
-// holdsOnlyLitter reports whether a directory would be empty without its litter.
-func holdsOnlyLitter(dir string) bool {
-	entries, err := os.ReadDir(dir)
-	isOther := func(e fs.DirEntry) bool { return !litter.Is(e.Name()) }
-	return err == nil && len(entries) > 0 && !slices.ContainsFunc(entries, isOther)
 }

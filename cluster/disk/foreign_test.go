@@ -152,6 +152,28 @@ func TestFolder_CopiesOfLaterSnapshots_DoNotDisplaceTheOwnSnapshots(t *testing.T
 	useAndListWarnings(t, f)
 }
 
+func TestFolder_EmptyDirectoriesOfLaterSnapshots_DoNotDisplaceTheOwnSnapshots(t *testing.T) {
+	f := usedFolder(t, false)
+	s := openFolder(t, f)
+	for _, name := range []string{"9-98-1767225600000", "9-99-1767225600000"} {
+		must(t, os.Mkdir(filepath.Join(f.path(snapshotsDir), name), 0o755))
+	}
+	must(t, takeSnapshot(s, 30))
+	if newest, err := s.Snapshots.List(); err != nil || len(newest) != 1 || newest[0].Index != 30 {
+		t.Errorf("List returned %v, %v, want the snapshot at 30", newest, err)
+	}
+}
+
+// If the log is empty, only the directory shows that the node once had a newer state.
+func TestFolder_OnlyLitterInTheNewestSnapshot_Refuses(t *testing.T) {
+	f := folderWith(t, 10)
+	_, dirs := pathsIn(t, f.path(snapshotsDir))
+	must(t, os.Remove(filepath.Join(dirs[1], metaFile)), os.Rename(filepath.Join(dirs[1], stateFile), filepath.Join(dirs[1], ".DS_Store")))
+	if _, err := f.Open(); err == nil || !strings.Contains(err.Error(), "is damaged") {
+		t.Errorf("Open returned %v, want a report of damage", err)
+	}
+}
+
 func TestFolder_OnlyACopyOfASegment_RefusesAndNamesTheSegment(t *testing.T) {
 	f := usedFolder(t, false)
 	segments, _ := pathsIn(t, f.path(segmentsDir))
@@ -164,8 +186,9 @@ func TestFolder_OnlyACopyOfASegment_RefusesAndNamesTheSegment(t *testing.T) {
 
 func TestFolder_IsFresh_IgnoresLitterButNoTraceOfData(t *testing.T) {
 	for name, want := range map[string]bool{
-		"desktop.ini": true, "Thumbs.db": true, "log/.DS_Store": true, "snapshots/2-9-1767225600000/desktop.ini": true,
-		"node 2.json": false, ".node.json.icloud": false, "log/.00000000000000000001-0000000000000000.wal.icloud": false,
+		"desktop.ini": true, "Thumbs.db": true, "log/.DS_Store": true, "snapshots/desktop.ini": true,
+		"node 2.json": false, ".node.json.icloud": false, "snapshots/2-9-1767225600000/desktop.ini": false,
+		"log/.00000000000000000001-0000000000000000.wal.icloud": false,
 	} {
 		f := &Folder{Path: t.TempDir()}
 		must(t, os.MkdirAll(filepath.Dir(f.path(name)), 0o755), os.WriteFile(f.path(name), nil, 0o644))

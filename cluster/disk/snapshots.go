@@ -103,12 +103,18 @@ func (f *Folder) removeUnfinishedSnapshots() error {
 	return err
 }
 
-// removeOldSnapshots keeps only the newest snapshots. A failure is no reason to give up a new snapshot, and
-// the next call tries again. For example, Windows refuses to delete a snapshot that is being sent to a follower.
+// removeOldSnapshots deletes every snapshot that has snapshotsKept complete successors. A failure is no reason
+// to give up a new snapshot, and the next call tries again. For example, Windows refuses to delete a snapshot
+// that is being sent to a follower.
 func (f *Folder) removeOldSnapshots() {
 	names, err := f.snapshotNames("")
-	for _, name := range names[min(len(names), snapshotsKept):] {
-		err = errors.Join(err, f.removeSnapshot(name))
+	complete := 0
+	for _, name := range names {
+		if complete == snapshotsKept {
+			err = errors.Join(err, f.removeSnapshot(name))
+		} else if !f.partlyDeleted(name) {
+			complete++
+		}
 	}
 	if err != nil {
 		f.Logger.Warn("cannot delete an old snapshot; retrying after the next snapshot", "error", err)
@@ -123,7 +129,7 @@ func (f *Folder) removeSnapshot(name string) error {
 			return err
 		}
 	}
-	_ = os.Remove(dir) // the remaining directory takes no space, and is ignored
+	_ = os.Remove(dir) // a directory that remains counts as partly deleted
 	return nil
 }
 
@@ -139,7 +145,7 @@ func (f *Folder) readSnapshotMeta(path string) (meta raft.SnapshotMeta, err erro
 	return meta, nil
 }
 
-// snapshotFiles completes the store of openSnapshotStore. It also cleans up after a failed snapshot. When
+// snapshotFiles adds listing and deletion to Raft's store. It also cleans up after a failed snapshot. When
 // the disk fills up during a snapshot, Raft leaves the partial file behind. No space would then be left for
 // the log, and the node would stop.
 type snapshotFiles struct {
@@ -151,15 +157,18 @@ type snapshotFiles struct {
 // otherwise continue with an older one, although the log may lack the entries between the two.
 func (s snapshotFiles) List() ([]*raft.SnapshotMeta, error) {
 	names, err := s.folder.snapshotNames("")
-	if err != nil || len(names) == 0 {
-		return nil, err
+	for _, name := range names {
+		path := filepath.Join(snapshotsDir, name)
+		meta, err := s.folder.readSnapshotMeta(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // Another goroutine has deleted it. At a start, checkSnapshots has ruled this out.
+		}
+		if err != nil {
+			return nil, oserr.Unusable("snapshot "+path, err)
+		}
+		return []*raft.SnapshotMeta{&meta}, nil
 	}
-	path := filepath.Join(snapshotsDir, names[0])
-	meta, err := s.folder.readSnapshotMeta(path)
-	if err != nil {
-		return nil, oserr.Unusable("snapshot "+path, err)
-	}
-	return []*raft.SnapshotMeta{&meta}, nil
+	return nil, err
 }
 
 func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
@@ -206,7 +215,7 @@ func (s *snapshotFile) removeOnError(err error) error {
 }
 
 // snapshotNames lists the snapshots whose directory names have the given suffix, newest first. The
-// returned names do not include the suffix. A directory that only litter has kept is a deleted snapshot.
+// returned names do not include the suffix.
 func (f *Folder) snapshotNames(suffix string) ([]string, error) {
 	entries, err := os.ReadDir(f.path(snapshotsDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -214,9 +223,7 @@ func (f *Folder) snapshotNames(suffix string) ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		name, hasSuffix := strings.CutSuffix(e.Name(), suffix)
-		isSnapshot := hasSuffix && e.IsDir() && snapshotName.MatchString(name)
-		if isSnapshot && !holdsOnlyLitter(filepath.Join(f.path(snapshotsDir), e.Name())) {
+		if name, ok := strings.CutSuffix(e.Name(), suffix); ok && e.IsDir() && snapshotName.MatchString(name) {
 			names = append(names, name)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"strings"
 
 	"leasehold/internal/litter"
 	"leasehold/internal/plain"
@@ -13,8 +14,8 @@ import (
 )
 
 // This file tells the files of a node from the files of the user, which are never deleted. The hidden
-// files that macOS leaves everywhere are the exception: they would keep the directories that a node has
-// created from being deleted.
+// files of macOS and Windows are the exception: they would keep the directories that a node has created
+// from being deleted, and a new node would take the directory of a snapshot for damaged data.
 
 const snapshotDir = `snapshots/[0-9]+-[0-9]+-[0-9]+(\.tmp)?`
 
@@ -22,7 +23,7 @@ const snapshotDir = `snapshots/[0-9]+-[0-9]+-[0-9]+(\.tmp)?`
 // such as "snapshots/2-9-1 copy".
 var (
 	dataFile   = regexp.MustCompile(`^(node\.json|raft\.db|\.(node\.json|raft\.db)-[0-9]+|log/[0-9]+-[0-9a-f]+\.wal|` + snapshotDir + `/(meta\.json|state\.bin))$`)
-	hiddenFile = regexp.MustCompile(`^(log|snapshots|` + snapshotDir + `)/(\.DS_Store|\._[^/]*)$`)
+	hiddenFile = regexp.MustCompile(`^((log|snapshots|` + snapshotDir + `)/(\.DS_Store|\._[^/]*)|` + snapshotDir + `/(?i:desktop\.ini|thumbs\.db|icon\r))$`)
 	dataDir    = regexp.MustCompile(`^(log|snapshots|` + snapshotDir + `)$`)
 )
 
@@ -81,14 +82,15 @@ func (d *directory) deleteNode(node string) {
 }
 
 // foreignFiles returns the paths in a node's data directory that deleteNode keeps, and with which a new node
-// would not start. A node ignores litter.
+// would not start. A node ignores litter, except in the directory of a snapshot.
 func (d *directory) foreignFiles(node string) (names []string) {
 	for _, name := range d.contents(node, ".") {
-		isOwn := dataFile.MatchString(name)
+		isOwn := dataFile.MatchString(name) || hiddenFile.MatchString(name)
 		if info, err := os.Stat(d.path(node, name)); err == nil && info.IsDir() {
 			isOwn = dataDir.MatchString(name)
 		}
-		if !isOwn && !litter.Is(path.Base(name)) {
+		isIgnored := litter.Is(path.Base(name)) && strings.Count(name, "/") < 2
+		if !isOwn && !isIgnored {
 			names = append(names, path.Join(node, name))
 		}
 	}
