@@ -12,8 +12,8 @@ import (
 
 var systemNames = []string{"__macosx", "icon\r", "desktop.ini", "thumbs.db", "@eadir", "lost+found"}
 
-// Is reports whether a file or directory is hidden, or is the metadata of a system and therefore
-// nobody's work. A placeholder that iCloud leaves for a file on its servers is hidden, but is not litter.
+// Is reports whether a file or directory is hidden, or holds the metadata of a system. The hidden
+// placeholder that iCloud leaves for a file on its servers is not litter, because that file may matter.
 func Is(name string) bool {
 	name = strings.ToLower(name)
 	isHidden := strings.HasPrefix(name, ".") && !strings.HasSuffix(name, ".icloud")

@@ -80,6 +80,8 @@ type Job struct {
 	Machine *machine.Meter
 	// Command starts the student's program. [Build] sets it.
 	Command []string
+
+	copies []string // see NoteCopies
 }
 
 // Failure explains why a solution does not pass.
@@ -117,6 +119,7 @@ func (e Exercise) Check(ctx context.Context, job Job, report func(s Stage, v Ver
 			result.Passed++
 		}
 	})
+	result.Copies = job.copies
 	switch result.Verdict = verdictOf(err); result.Verdict {
 	case Passed:
 	case Failed:

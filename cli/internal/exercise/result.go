@@ -19,6 +19,8 @@ type Result struct {
 	Failure     *Failure `json:"failure,omitempty"`
 	// Answers has one item for each stage. Only [Exercise.Review] sets it.
 	Answers []Answer `json:"answers,omitempty"`
+	// Copies lists the source files that the check has ignored, relative to the solution's directory.
+	Copies []string `json:"-"`
 }
 
 // Verdict is the outcome of a stage or of a whole check. The labs use the same words.

@@ -79,8 +79,9 @@ func declarations(file string) (names []string, err error) {
 	return slices.DeleteFunc(names, func(name string) bool { return name == "_" || name == "init" }), err
 }
 
-// NoteCopies tells the student which files the check leaves out.
+// NoteCopies reports the files that the check leaves out, to the student and in the result.
 func (job *Job) NoteCopies(copies []string) {
+	job.copies = copies
 	for _, name := range copies {
 		job.Notef("Warning: the check ignores %q, because it is a copy of another file.", name)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"leasehold/cli/internal/exercise"
@@ -102,6 +103,9 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 				continue
 			}
 			r := g.Check(s.Name, e, sub.path(dir))
+			for _, name := range r.Copies {
+				s.Copies = append(s.Copies, filepath.Join(dir, name))
+			}
 			if r.Failure != nil && r.FailedStage == "" {
 				// The cause may be a file that was damaged when it was handed in.
 				s.problem(fmt.Errorf("%s: %w", dir, r.Failure))

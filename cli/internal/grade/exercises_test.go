@@ -53,10 +53,10 @@ func TestGrade_ChecksEveryLanguageButNoCopyOrLitter(t *testing.T) {
 		Exercises: []exercise.Exercise{{Name: "1-store", Stages: make([]exercise.Stage, 5)}},
 		Check: func(_ string, _ exercise.Exercise, dir string) exercise.Result {
 			checked = append(checked, filepath.Base(dir))
-			return exercise.Result{Verdict: exercise.Failed, Stages: 5, FailedStage: "first"}
+			return exercise.Result{Verdict: exercise.Failed, Stages: 5, FailedStage: "first", Copies: []string{"store 2.go"}}
 		},
 	}.Grade(dir)
-	if want := []string{"go", "go-v2", "python"}; !slices.Equal(checked, want) || len(s.Problems) != 0 || len(s.Copies) != 3 {
-		t.Errorf("checked %q with the problems %q and the copies %q, want %q, no problem and three copies", checked, s.Problems, s.Copies, want)
+	if want := []string{"go", "go-v2", "python"}; !slices.Equal(checked, want) || len(s.Problems) != 0 || len(s.Copies) != 6 {
+		t.Errorf("checked %q with the problems %q and the copies %q, want %q, no problem, and copies of three directories and three files", checked, s.Problems, s.Copies, want)
 	}
 }

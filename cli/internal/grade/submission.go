@@ -85,7 +85,10 @@ var ownResultName = regexp.MustCompile(`^[0-9]+-[a-z]`)
 func (sub submission) jsonFiles(s *Student, dirs []string) []string {
 	var files []string
 	for _, dir := range dirs {
-		for _, entry := range sub.list(dir) {
+		entries := sub.list(dir)
+		// The first result of a lab counts, and any copy has a longer name than its original.
+		slices.SortStableFunc(entries, func(a, b fs.DirEntry) int { return len(a.Name()) - len(b.Name()) })
+		for _, entry := range entries {
 			switch file := filepath.Join(dir, entry.Name()); {
 			case !strings.HasSuffix(file, ".json"):
 			case ownResultName.MatchString(entry.Name()) && sub.isCopy(file):
