@@ -26,7 +26,7 @@ func (n *Node) hello() transport.Hello {
 		h.WorkMillis = n.work.recent().Milliseconds()
 		h.Alone = n.members.DefersToVoter() || !slices.ContainsFunc(n.replica.Servers(), func(s raft.Server) bool {
 			id := replica.NodeID(s.ID)
-			return id != n.cfg.ID && (s.Suffrage == raft.Voter || n.peers.responds(id))
+			return id != n.cfg.ID && (s.Suffrage == raft.Voter || n.mayCountOnVoter(id))
 		})
 		if n.knownLeader().ID == "" {
 			reachable, voters := n.peers.reachable()
@@ -39,6 +39,13 @@ func (n *Node) hello() transport.Hello {
 		h.Running, h.LastIndex, h.Term = true, n.shim.StoredIndex(), n.raft.CurrentTerm()
 	}
 	return h
+}
+
+// mayCountOnVoter reports whether a non-voter has responded so recently that it may still report a quorum
+// to another life. The only voter must then not give way as a single node, or both lives could stop.
+func (n *Node) mayCountOnVoter(id string) bool {
+	_, ago := n.peers.lastHeard(id)
+	return ago >= 0 && ago <= n.cfg.FailoverBound()
 }
 
 func (n *Node) clusterID() (id string) {

@@ -50,10 +50,7 @@ func TestLives_OnlyANonvoterReachesTheOldSite_TheVoterDecides(t *testing.T) {
 		s.Net.Partition(firstSite, secondSite)
 		s.restore(s.backup(), secondSite[:2], firstSite...)
 		time.Sleep(2 * time.Second)
-		for _, address := range firstSite {
-			s.Net.Heal(secondSite[1], address)
-			s.Net.Heal(address, secondSite[1])
-		}
+		s.connect(secondSite[1], firstSite...)
 		time.Sleep(2 * time.Second)
 		for _, n := range []*cluster.Node{s.Node("n1"), s.Node("n2"), s.Node("n3"), s.nodes[secondSite[1]]} {
 			if err := n.Err(); err != nil {
@@ -68,19 +65,12 @@ func TestLives_OnlyANonvoterReachesTheOldSite_TheVoterDecides(t *testing.T) {
 // Only a non-voter ever meets the other life. The life with several members must continue, as it would if
 // the voter had met the other life.
 func TestLives_OnlyANonvoterMeetsTheOtherLife_OneLifeStops(t *testing.T) {
-	connect := func(s *sites, nonvoter string, others ...string) {
-		for _, address := range others {
-			s.Net.Heal(nonvoter, address)
-			s.Net.Heal(address, nonvoter)
-		}
-		time.Sleep(10 * time.Second)
-	}
 	t.Run("it dials the earlier life", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSites(t, 3)
 			s.Net.Partition(firstSite, secondSite)
 			s.restore(s.backup(), secondSite[:2], firstSite...)
-			connect(s, secondSite[1], firstSite...)
+			s.connect(secondSite[1], firstSite...)
 			s.mustGrantOnlyAt(secondSite[0])
 		})
 	})
@@ -92,7 +82,7 @@ func TestLives_OnlyANonvoterMeetsTheOtherLife_OneLifeStops(t *testing.T) {
 			s.options = append(s.options, func(cfg *cluster.Config) { cfg.Network = outboundFilter{cfg.Network, firstSite[:2]} })
 			s.Net.Partition(firstSite[:2], restored)
 			s.restore(s.backup(), restored, firstSite...)
-			connect(s, restored[1], firstSite[:2]...)
+			s.connect(restored[1], firstSite[:2]...)
 			s.mustGrantOnlyAt(restored[0])
 		})
 	})
@@ -104,10 +94,35 @@ func TestLives_OnlyANonvoterMeetsTheOtherLife_OneLifeStops(t *testing.T) {
 			s.mustServe(firstSite[1])
 			s.Net.Partition(firstSite, secondSite)
 			s.restore(s.backup(), secondSite[:1], firstSite[:2]...)
-			connect(s, firstSite[1], secondSite[0])
+			s.connect(firstSite[1], secondSite[0])
 			s.mustGrantOnlyAt(firstSite[0])
 		})
 	})
+}
+
+// The non-voter is about to stop the old site when it loses its voter. The voter meets the old site just then.
+func TestLives_NonvoterLosesItsVoterDuringAMeeting_OneLifeContinues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSites(t, 3)
+		s.Net.Partition(firstSite, secondSite)
+		s.restore(s.backup(), secondSite[:2], firstSite...)
+		time.Sleep(2 * time.Second)
+		s.connect(secondSite[1], firstSite...)
+		time.Sleep(3 * time.Second)
+		s.Net.Cut(secondSite[0], secondSite[1])
+		s.Net.Cut(secondSite[1], secondSite[0])
+		time.Sleep(time.Second)
+		s.connect(secondSite[0], firstSite...)
+		s.mustGrantOnlyAt(secondSite[0])
+	})
+}
+
+// connect heals the links between one address and the others.
+func (s *sites) connect(address string, others ...string) {
+	for _, other := range others {
+		s.Net.Heal(address, other)
+		s.Net.Heal(other, address)
+	}
 }
 
 // outboundFilter refuses the connections that a node opens to the blocked addresses.
