@@ -9,6 +9,9 @@ import "time"
 //     system's queue behind all others. It closes a connection of the kind that exceeds its share the most,
 //     so a flood of one kind displaces only connections of that kind.
 //
+// Peers can still be delayed by a program that poses as a member, which only TLS prevents, or that keeps
+// reconnecting faster than the node can accept.
+//
 // The goroutine of an incoming connection changes its kind:
 //
 //	unidentified ─┬─▶ arrivingClient ─▶ client
@@ -29,22 +32,25 @@ const (
 	connKinds
 )
 
-// These limits divide the file descriptors of the process. New connections get at least maxNew, and any
-// descriptors that clients do not use.
+// These limits divide the file descriptors of the process. newFiles are set aside for new connections,
+// which also get any descriptors that clients do not use.
 var (
-	maxNew         = min(1024, openFiles()/8)
-	maxClients     = max(openFiles()-maxNew-peerFiles-ownFiles, 8)
-	maxConnections = maxClients + maxNew + peerFiles
+	newFiles       = min(1024, openFiles()/8)
+	maxClients     = max(openFiles()-newFiles-peerFiles-ownFiles, 8)
+	maxConnections = maxClients + newFiles + peerFiles
 )
 
 const (
-	// ownFiles are set aside for the log, the snapshots and the runtime, which need about half of them.
+	// ownFiles are set aside for the log, the snapshots and the runtime, which together open about 25 files.
 	ownFiles = 48
 	// peerFiles are the usual connections to other nodes. Further connections reduce the other shares.
 	peerFiles = 16
 
-	// turnover times maxNew is how long a connection has to identify itself at the limit. A full queue of the
-	// system (4,096 connections on Linux) then passes in at most 0.4 s, which is within the timeout of a probe.
+	// burst is how long the accept loop is patient after it has reached the limit. Real clients that connect
+	// together are served within that time, while the others wait in the system's queue.
+	burst = time.Second
+	// turnover is the time per descriptor in newFiles that a connection has to identify itself after a burst.
+	// With 1,024 files, that makes 13 ms, and lets the node accept up to 10,000 connections per second.
 	turnover = 100 * time.Microsecond
 	// stalledArrival is the age from which an arrivingClient is closed in favor of a newer connection.
 	stalledArrival = time.Second
@@ -62,7 +68,7 @@ func (k connKind) share() int {
 	case member:
 		return max(maxClients/4, 2*peerFiles)
 	}
-	return max(maxNew/8, 2)
+	return max(newFiles/8, 2)
 }
 
 // setKind records what is known about the other end of an incoming connection.
@@ -75,11 +81,29 @@ func (t *Transport) setKind(c *conn, kind connKind) {
 	}
 }
 
+// shortage is the latest period in which the accept loop has kept reaching the limit.
+type shortage struct{ began, latest time.Time }
+
+// minAge returns how old a connection must be before it is closed to make room.
+func (s *shortage) minAge(now time.Time) time.Duration {
+	if now.Sub(s.latest) > burst {
+		s.began = now
+	}
+	if now.Sub(s.began) < burst {
+		return burst
+	}
+	return time.Duration(newFiles) * turnover
+}
+
 // makeRoomToAccept closes connections until one more fits. It waits while the connections that it
 // would close are so young that they may not have been read yet.
-func (t *Transport) makeRoomToAccept() {
+func (t *Transport) makeRoomToAccept(s *shortage) {
 	for {
-		victim, isFull := t.takeVictim(time.Duration(maxNew) * turnover)
+		now := time.Now()
+		victim, isFull := t.takeVictim(s.minAge(now))
+		if isFull {
+			s.latest = now
+		}
 		switch {
 		case !isFull:
 			return
@@ -101,8 +125,10 @@ func (t *Transport) makeRoomToDial() (done func()) {
 }
 
 // takeVictim reports whether a connection must be closed before another is opened. If so, it removes
-// and returns that connection, unless all connections of its kind are younger than minAge.
+// and returns that connection, unless all connections of its kind are younger than minAge. If only peers
+// fill the limit, it reports false, and they use a part of ownFiles.
 func (t *Transport) takeVictim(minAge time.Duration) (victim *conn, isFull bool) {
+	t.links.AbortClosed(maxConnections)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed || len(t.conns)+int(t.dialing.Load()) < maxConnections {
@@ -110,7 +136,7 @@ func (t *Transport) takeVictim(minAge time.Duration) (victim *conn, isFull bool)
 	}
 	kind, found := t.mostCrowdedLocked()
 	if !found {
-		return nil, false // The limit is too low even for the peers, so they use the reserve.
+		return nil, false
 	}
 	oldest, newest := t.byKind[kind].Front().Value.(*conn), t.byKind[kind].Back().Value.(*conn)
 	switch age := time.Since(oldest.since); {
@@ -140,9 +166,6 @@ func (t *Transport) mostCrowdedLocked() (crowded connKind, found bool) {
 // evict frees the descriptor of a removed connection. Its goroutine gets an error and cleans up.
 func (t *Transport) evict(c *conn) {
 	c.Conn.Close()
-	if c.faulty != nil {
-		c.faulty.Conn.Close() // an injected fault would delay this
-	}
 	t.warnings.warn("closed a connection because there are too many; raise the limit of open files (ulimit -n) to accept more",
 		"from", c.RemoteAddr(), "connections", maxConnections)
 }

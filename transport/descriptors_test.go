@@ -11,16 +11,20 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"leasehold/certs"
+	"leasehold/faults"
+	"leasehold/faults/lab"
 	"leasehold/transport/conntest"
 	"leasehold/transport/memory"
 )
 
 // limitFiles sets the limits of a process that may open 128 files.
 func limitFiles(t *testing.T) {
-	before := [...]int{maxNew, maxClients, maxConnections}
-	t.Cleanup(func() { maxNew, maxClients, maxConnections = before[0], before[1], before[2] })
-	maxNew, maxClients, maxConnections = 16, 48, 80
+	before := [...]int{newFiles, maxClients, maxConnections}
+	t.Cleanup(func() { newFiles, maxClients, maxConnections = before[0], before[1], before[2] })
+	newFiles, maxClients, maxConnections = 16, 48, 80
 }
 
 // countingNetwork counts the accepted connections that have not been closed, which would use descriptors.
@@ -55,7 +59,7 @@ func (c countedConn) Close() error {
 }
 
 // flood keeps more connections open than the limit allows until the test ends. Each connection sends the
-// bytes and stalls. It is replaced a millisecond after the node has closed it.
+// bytes and stalls. It is replaced a millisecond after the node has closed it. flood returns after the burst.
 func flood(t *testing.T, m *memory.Network, sent []byte) (opened *atomic.Int64) {
 	opened = new(atomic.Int64)
 	var flooders sync.WaitGroup
@@ -77,7 +81,7 @@ func flood(t *testing.T, m *memory.Network, sent []byte) (opened *atomic.Int64) 
 			}
 		})
 	}
-	time.Sleep(10 * time.Millisecond)
+	time.Sleep(burst + 10*time.Millisecond)
 	return opened
 }
 
@@ -167,6 +171,51 @@ func TestTransport_Flood_SparesTheClientsOfTheHTTPServer(t *testing.T) {
 		for c, server := range served {
 			conntest.Send(t, server, "H")
 			conntest.WantText(t, c, "H")
+		}
+	})
+}
+
+// Twice as many clients connect as fit, and their first bytes are late.
+func TestTransport_BurstOfClients_LosesNone(t *testing.T) {
+	limitFiles(t)
+	synctest.Test(t, func(t *testing.T) {
+		m, n1, _ := openPair(t)
+		for range 2 * maxConnections {
+			c := connect(t, m, "n1:1")
+			time.AfterFunc(burst/2, func() { _, _ = c.Write([]byte("G")) })
+		}
+		defer time.AfterFunc(burst, func() { n1.HTTP().Close() }).Stop()
+		for served := range 2 * maxConnections {
+			c, err := n1.HTTP().Accept()
+			if err != nil {
+				t.Fatalf("%d of %d clients have arrived: %v", served, 2*maxConnections, err)
+			}
+			c.Close()
+		}
+	})
+}
+
+// An injected fault keeps a closed connection open, because the other end must not notice the close.
+func TestTransport_ConnectionsThatAFaultKeepsOpen_CountTowardTheLimit(t *testing.T) {
+	limitFiles(t)
+	synctest.Test(t, func(t *testing.T) {
+		m, injector := memory.New(), lab.New(hclog.NewNullLogger(), 1)
+		files := &countingNetwork{Network: m.Host("n1:1")}
+		n1 := open(t, "n1", files, "n1:1", func(c *Config) { c.Lab = injector })
+		cut := faults.Fault{Kind: faults.Cut, Peers: []string{faults.Clients}, Direction: faults.Out, DurationMillis: 60000}
+		if _, err := injector.Begin(cut); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 * maxConnections {
+			conntest.Send(t, connect(t, m, "n1:1"), "G")
+			c, err := n1.HTTP().Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.Close()
+		}
+		if peak := files.peak.Load(); peak != int64(maxConnections+1) {
+			t.Errorf("%d connections were open, want %d", peak, maxConnections+1)
 		}
 	})
 }

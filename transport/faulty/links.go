@@ -93,6 +93,28 @@ func (l *Links) Close() {
 	l.wg.Wait()
 }
 
+// AbortClosed does nothing while fewer than limit underlying connections are open. Otherwise it frees the
+// file descriptors of the closed connections whose last packets a fault is holding back.
+func (l *Links) AbortClosed(limit int) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	isFull := len(l.conns) >= limit
+	l.mu.Unlock()
+	if !isFull {
+		return
+	}
+	for _, c := range l.all() {
+		c.mu.Lock()
+		closed := c.closed
+		c.mu.Unlock()
+		if closed {
+			c.abort()
+		}
+	}
+}
+
 // SetID records which node is at an address.
 func (l *Links) SetID(address, id string) {
 	l.mu.Lock()
