@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -45,7 +46,10 @@ func (n *Node) hello() transport.Hello {
 // to another life. The only voter must then not give way as a single node, or both lives could stop.
 func (n *Node) mayCountOnVoter(id string) bool {
 	_, ago := n.peers.lastHeard(id)
-	return ago >= 0 && ago <= n.cfg.FailoverBound()
+	if ago < 0 { // It may have responded to this node's previous process.
+		ago = time.Since(n.opened)
+	}
+	return ago <= n.cfg.FailoverBound()
 }
 
 func (n *Node) clusterID() (id string) {

@@ -102,19 +102,29 @@ func TestLives_OnlyANonvoterMeetsTheOtherLife_OneLifeStops(t *testing.T) {
 
 // The non-voter is about to stop the old site when it loses its voter. The voter meets the old site just then.
 func TestLives_NonvoterLosesItsVoterDuringAMeeting_OneLifeContinues(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSites(t, 3)
-		s.Net.Partition(firstSite, secondSite)
-		s.restore(s.backup(), secondSite[:2], firstSite...)
-		time.Sleep(2 * time.Second)
-		s.connect(secondSite[1], firstSite...)
-		time.Sleep(3 * time.Second)
-		s.Net.Cut(secondSite[0], secondSite[1])
-		s.Net.Cut(secondSite[1], secondSite[0])
-		time.Sleep(time.Second)
-		s.connect(secondSite[0], firstSite...)
-		s.mustGrantOnlyAt(secondSite[0])
-	})
+	for name, meanwhile := range map[string]func(*sites){
+		"the voter waits": func(*sites) { time.Sleep(time.Second) },
+		"the voter restarts": func(s *sites) {
+			s.close(secondSite[0])
+			s.open(secondSite[0])
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSites(t, 3)
+				s.Net.Partition(firstSite, secondSite)
+				s.restore(s.backup(), secondSite[:2], firstSite...)
+				time.Sleep(2 * time.Second)
+				s.connect(secondSite[1], firstSite...)
+				time.Sleep(3 * time.Second)
+				s.Net.Cut(secondSite[0], secondSite[1])
+				s.Net.Cut(secondSite[1], secondSite[0])
+				meanwhile(s)
+				s.connect(secondSite[0], firstSite...)
+				s.mustGrantOnlyAt(secondSite[0])
+			})
+		})
+	}
 }
 
 // connect heals the links between one address and the others.
