@@ -256,6 +256,15 @@ func TestGrade_ACopyNeverReplacesTheRealResult(t *testing.T) {
 	}
 }
 
+func TestGrade_AnotherResultOfTheLab_DoesNotReplaceTheRealResult(t *testing.T) {
+	for _, name := range []string{"03-pause-2.json", "03-pause.conflict1.json", "old.json"} {
+		dir := results(t, "alice", map[string]string{"03-pause.json": labWith("yes", true), name: labWith("no", false)})
+		if rows, stderr := gradeAsCSV(t, 1, dir); rows[0][totalColumn] != "3" || !strings.Contains(stderr, name+": ignored") {
+			t.Errorf("got %q and %q, want 3 points and a report of %s", rows[0], stderr, name)
+		}
+	}
+}
+
 func TestGrade_LitterIsNoStudentAndHidesNoSubmission(t *testing.T) {
 	class := results(t, "class", map[string]string{
 		"__MACOSX/._alice": "", "Thumbs.db": "", "@eaDir/x": "",

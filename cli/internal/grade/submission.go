@@ -86,8 +86,9 @@ func (sub submission) jsonFiles(s *Student, dirs []string) []string {
 	var files []string
 	for _, dir := range dirs {
 		entries := sub.list(dir)
-		// The first result of a lab counts, and any copy has a longer name than its original.
-		slices.SortStableFunc(entries, func(a, b fs.DirEntry) int { return len(a.Name()) - len(b.Name()) })
+		// The first result of a lab counts. Without the extension, an original sorts before its copies.
+		stem := func(e fs.DirEntry) string { return strings.TrimSuffix(e.Name(), ".json") }
+		slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(stem(a), stem(b)) })
 		for _, entry := range entries {
 			switch file := filepath.Join(dir, entry.Name()); {
 			case !strings.HasSuffix(file, ".json"):
