@@ -47,8 +47,8 @@ const (
 	peerFiles = 16
 
 	// burst is how long the accept loop is patient after it has reached the limit. Real clients that connect
-	// together are served within that time, while the others wait in the system's queue.
-	burst = time.Second
+	// together are served meanwhile. A peer waits in the system's queue, so this is less than a probe's timeout.
+	burst = 400 * time.Millisecond
 	// turnover is the time per descriptor in newFiles that a connection has to identify itself after a burst.
 	// With 1,024 files, that makes 13 ms, and lets the node accept up to 10,000 connections per second.
 	turnover = 100 * time.Microsecond
@@ -81,7 +81,7 @@ func (t *Transport) setKind(c *conn, kind connKind) {
 	}
 }
 
-// shortage is the latest period in which the accept loop has kept reaching the limit.
+// shortage is the latest period in which connections have arrived faster than old connections made room.
 type shortage struct{ began, latest time.Time }
 
 // minAge returns how old a connection must be before it is closed to make room.
@@ -101,7 +101,7 @@ func (t *Transport) makeRoomToAccept(s *shortage) {
 	for {
 		now := time.Now()
 		victim, isFull := t.takeVictim(s.minAge(now))
-		if isFull {
+		if isFull && (victim == nil || now.Sub(victim.since) < burst) {
 			s.latest = now
 		}
 		switch {
@@ -117,10 +117,10 @@ func (t *Transport) makeRoomToAccept(s *shortage) {
 
 // makeRoomToDial reserves a descriptor for a dial until done is called. It never waits.
 func (t *Transport) makeRoomToDial() (done func()) {
+	t.dialing.Add(1) // This comes first, so that the accept loop cannot take the descriptor.
 	if victim, _ := t.takeVictim(0); victim != nil {
 		t.evict(victim)
 	}
-	t.dialing.Add(1)
 	return func() { t.dialing.Add(-1) }
 }
 

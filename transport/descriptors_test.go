@@ -59,7 +59,7 @@ func (c countedConn) Close() error {
 }
 
 // flood keeps more connections open than the limit allows until the test ends. Each connection sends the
-// bytes and stalls. It is replaced a millisecond after the node has closed it. flood returns after the burst.
+// bytes and stalls. It is replaced a millisecond after the node has closed it.
 func flood(t *testing.T, m *memory.Network, sent []byte) (opened *atomic.Int64) {
 	opened = new(atomic.Int64)
 	var flooders sync.WaitGroup
@@ -81,7 +81,7 @@ func flood(t *testing.T, m *memory.Network, sent []byte) (opened *atomic.Int64) 
 			}
 		})
 	}
-	time.Sleep(burst + 10*time.Millisecond)
+	time.Sleep(10 * time.Millisecond)
 	return opened
 }
 
@@ -131,15 +131,17 @@ func TestTransport_Flood_StaysWithinTheLimitAndAdmitsPeers(t *testing.T) {
 				established := probe(t, n2, "n1:1")
 
 				opened := flood(t, m, tt.sent)
-				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+				ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond) // the timeout of a node's probes
 				defer cancel()
+				if _, err := n2.Probe(ctx, "n1:1"); err != nil {
+					t.Errorf("a peer cannot connect during the flood: %v", err)
+				}
+				if _, err := n1.Probe(ctx, "n2:1"); err != nil {
+					t.Errorf("the node cannot connect to a peer during the flood: %v", err)
+				}
+				time.Sleep(10 * time.Millisecond)
 				if _, err := established.Ask(ctx); err != nil {
 					t.Errorf("a peer's connection from before the flood failed: %v", err)
-				}
-				for from, to := range map[*Transport]string{n1: "n2:1", n2: "n1:1"} {
-					if _, err := from.Probe(ctx, to); err != nil {
-						t.Errorf("a new connection to %s failed during the flood: %v", to, err)
-					}
 				}
 				if opened.Load() <= int64(maxConnections+10) {
 					t.Errorf("the flood opened %d connections, so the node has closed none", opened.Load())
@@ -168,6 +170,7 @@ func TestTransport_Flood_SparesTheClientsOfTheHTTPServer(t *testing.T) {
 			served[c] = server
 		}
 		flood(t, m, nil)
+		time.Sleep(burst)
 		for c, server := range served {
 			conntest.Send(t, server, "H")
 			conntest.WantText(t, c, "H")

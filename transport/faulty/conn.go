@@ -3,6 +3,7 @@ package faulty
 import (
 	"bytes"
 	"cmp"
+	"container/list"
 	"errors"
 	"net"
 	"os"
@@ -40,6 +41,7 @@ type Conn struct {
 	net.Conn // the underlying connection
 	links    *Links
 	created  time.Time
+	lingers  *list.Element // its element in links.lingering, or nil; guarded by links.mu
 
 	mu      sync.Mutex // guards the fields below; never held during network I/O
 	changed *sync.Cond // signaled when a field below or a fault changes
@@ -154,6 +156,7 @@ func (c *Conn) Close() error {
 	}
 	s := c.segmentLocked(faults.Out, nil)
 	s.end = endsConn
+	c.links.linger(c)
 	c.sendLocked(s)
 	c.boundWriteLocked() // also limits a write that is already in progress
 	if !c.receiving {

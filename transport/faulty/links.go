@@ -1,6 +1,7 @@
 package faulty
 
 import (
+	"container/list"
 	"context"
 	"net"
 	"sync"
@@ -16,11 +17,12 @@ type Links struct {
 	listed   func() map[string]string // returns the known nodes, as a map from ID to address
 	unwatch  func()                   // unsubscribes from the injector's changes
 
-	mu     sync.Mutex // guards the fields below
-	conns  map[*Conn]struct{}
-	ids    map[string]string // node IDs by address, learned from Hellos
-	closed bool
-	wg     sync.WaitGroup // the send and receive goroutines of all connections
+	mu        sync.Mutex // guards the fields below
+	conns     map[*Conn]struct{}
+	ids       map[string]string // node IDs by address, learned from Hellos
+	closed    bool
+	lingering list.List      // each *Conn that is closed, but whose last packets a fault holds back; oldest first
+	wg        sync.WaitGroup // the send and receive goroutines of all connections
 }
 
 // New returns a Links without connections, or nil if injector is nil. The function listed returns
@@ -45,11 +47,22 @@ func (l *Links) Wrap(underlying net.Conn) *Conn {
 	return c
 }
 
+// linger records that a closed Conn keeps its underlying connection open.
+func (l *Links) linger(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c.lingers = l.lingering.PushBack(c)
+}
+
 // remove unregisters a Conn whose underlying connection is closed.
 func (l *Links) remove(c *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.conns, c)
+	if c.lingers != nil {
+		l.lingering.Remove(c.lingers)
+		c.lingers = nil
+	}
 }
 
 // start runs f on a new goroutine, unless Close has been called. It reports whether f was started.
@@ -93,25 +106,20 @@ func (l *Links) Close() {
 	l.wg.Wait()
 }
 
-// AbortClosed does nothing while fewer than limit underlying connections are open. Otherwise it frees the
-// file descriptors of the closed connections whose last packets a fault is holding back.
+// AbortClosed frees the file descriptors of closed connections whose last packets a fault holds back, until
+// fewer than limit underlying connections are open.
 func (l *Links) AbortClosed(limit int) {
 	if l == nil {
 		return
 	}
-	l.mu.Lock()
-	isFull := len(l.conns) >= limit
-	l.mu.Unlock()
-	if !isFull {
-		return
-	}
-	for _, c := range l.all() {
-		c.mu.Lock()
-		closed := c.closed
-		c.mu.Unlock()
-		if closed {
-			c.abort()
+	for {
+		l.mu.Lock()
+		oldest, isFull := l.lingering.Front(), len(l.conns) >= limit
+		l.mu.Unlock()
+		if oldest == nil || !isFull {
+			return
 		}
+		oldest.Value.(*Conn).abort()
 	}
 }
 
