@@ -103,8 +103,8 @@ func (f *Folder) removeUnfinishedSnapshots() error {
 	return err
 }
 
-// removeOldSnapshots deletes every snapshot that has snapshotsKept complete successors. A failure is no reason
-// to give up a new snapshot, and the next call tries again. For example, Windows refuses to delete a snapshot
+// removeOldSnapshots deletes every snapshot that has snapshotsKept complete successors. A failure does not
+// invalidate a new snapshot, and the next call retries. For example, Windows refuses to delete a snapshot
 // that is being sent to a follower.
 func (f *Folder) removeOldSnapshots() {
 	names, err := f.snapshotNames("")

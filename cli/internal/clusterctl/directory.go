@@ -68,7 +68,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// existing returns those of the names that exist in the directory.
+// existing returns the names that exist in the directory.
 func (d *directory) existing(names ...string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !exists(d.path(name)) })
 }

@@ -13,7 +13,7 @@ import (
 	"leasehold/internal/litter"
 )
 
-// IsGoFile ignores hidden files, such as those of editors and macOS, as the go command does.
+// IsGoFile ignores hidden files, which editors and macOS create, as the go command does.
 func IsGoFile(name string) bool {
 	return strings.HasSuffix(name, ".go") && !strings.ContainsAny(name[:1], "._")
 }
