@@ -3,6 +3,7 @@ package story
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,6 +30,13 @@ const maxLines, maxLineLength = 2000, 240
 
 // New returns a story that begins now.
 func New() *Story { return &Story{begun: time.Now()} }
+
+// Clone returns a story that has the same beginning, and continues independently.
+func (s *Story) Clone() *Story {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return &Story{begun: s.begun, lines: slices.Clone(s.lines)}
+}
 
 // Elapsed returns the time since the story began.
 func (s *Story) Elapsed() time.Duration { return time.Since(s.begun) }

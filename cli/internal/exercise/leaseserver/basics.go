@@ -3,119 +3,22 @@ package leaseserver
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 )
 
-// This file has the experiments in which no grant expires: the stages grant, redirect, restart and
-// snapshot.
-
-func oneClientAtATime(t *trial) {
-	t.begin()
-	first := t.grant("alice", "jobs", long)
-	t.expectHeld(first, ruleAPI, "A get must return the holder, the token and the TTL of the current grant.")
-	t.expect(acquire("bob", "jobs", long), "held", ruleOneHolder, "alice holds the lease, so bob's acquire must fail with errHeld.")
-	t.expect(acquire("alice", "jobs", long), "held", ruleOneHolder, "An acquire of a lease that is held must fail with errHeld, even "+
-		"for the same holder. Two processes may use the same name.")
-	t.expectHeld(first, ruleOneHolder, "An acquire that is refused must not change the lease.")
-
-	t.forget()
-	g := t.grant("alice", "mail", long)
-	if !t.do(renew(g)).shows(g) {
-		t.fail(ruleCurrentToken, "The renew must succeed, and return the grant with the same holder, token and TTL as before.", "")
-	}
-	const otherHolder = "The token is current, but it belongs to alice, so bob's request must fail with errNotHolder."
-	t.expect(renew(g).by("bob"), "not_holder", ruleCurrentToken, otherHolder)
-	t.expect(release(g).by("bob"), "not_holder", ruleCurrentToken, otherHolder)
-	t.expectHeld(g, ruleCurrentToken, "A request that is refused must not change the lease.")
-
-	t.forget()
-	old := t.grant("alice", "backup", long)
-	t.release(old)
-	t.expectFree("backup", ruleAPI, "The lease was released, so a get must return the zero grant.")
-	const ended = "The grant has ended, so a request with its token must fail with errLost."
-	t.expect(renew(old), "lease_lost", ruleCurrentToken, ended)
-	t.expect(release(old), "lease_lost", ruleCurrentToken, ended)
-	g = t.grant("alice", "backup", long)
-	const oldToken = "The token belongs to alice's earlier grant, so the request must fail with errLost. Compare the token, not only the holder."
-	t.expect(renew(old), "lease_lost", ruleCurrentToken, oldToken)
-	t.expect(release(old), "lease_lost", ruleCurrentToken, oldToken)
-	t.expectHeld(g, ruleCurrentToken, "A request that is refused must not change the lease.")
-}
-
-// concurrentAcquires lets two acquires arrive before either can be committed.
-func concurrentAcquires(t *trial) {
-	n1, _, _ := t.begin()
-	t.writeSpare()
-	before := t.stats(n1).LastIndex
-	t.network.hold(entries)
-	t.notef("network", "delays n1's log entries, so nothing can be committed")
-	pending := []<-chan reply{t.sendLater(n1, acquire("alice", "jobs", long)), t.sendLater(n1, acquire("bob", "jobs", long))}
-	t.await("an acquire is delayed", func() bool { return t.network.isHolding() || len(pending[0])+len(pending[1]) > 0 })
-	// A solution may handle one request at a time, so the second entry need not appear.
-	t.within(time.Second, func() bool { return t.stats(n1).LastIndex >= before+2 })
-	responded := false
-	for _, p := range pending {
-		if len(p) == 0 {
-			continue
-		}
-		if responded = true; t.receive(p).ok() {
-			t.fail(ruleDurable, "n1 acknowledged a grant that no other node has stored, so a crash of n1 would lose it.",
-				"Change the table only in Apply, and respond only after the future's Error method has returned nil.")
-		}
-	}
-	if responded {
-		t.excuse() // The solution's own timeout has expired.
-		return
-	}
-	t.network.heal()
-	t.notef("network", "delivers the entries")
-	switch alice, bob := t.receive(pending[0]), t.receive(pending[1]); {
-	case alice.ok() && bob.ok():
-		t.fail(ruleOneHolder, "Both acquires succeeded.",
-			"Your server probably checks that the lease is free before it proposes the command, and at that time it was free for both. "+
-				"Make the decision inside Apply, which sees the commands one at a time.")
-	case alice.Code == "held" && bob.Code == "held":
-		t.fail(ruleOneHolder, "The lease was free, but both acquires were refused.", "")
-	}
-}
-
-// requestsBehindRelease sends requests whose token is current when they arrive, but not when they are applied.
-func requestsBehindRelease(t *trial) {
-	n1, _, _ := t.begin()
-	old := t.grant("alice", "jobs", long)
-	t.network.hold(entries)
-	t.notef("network", "delays n1's log entries, so nothing can be committed")
-	send := func(q request) <-chan reply {
-		before, pending := t.stats(n1).LastIndex, t.sendLater(n1, q)
-		// A solution may handle one request at a time, so the entry need not appear.
-		if !t.within(time.Second/2, func() bool { return t.stats(n1).LastIndex > before }) {
-			t.excuse()
-		}
-		return pending
-	}
-	releasing, acquiring := send(release(old)), send(acquire("bob", "jobs", long))
-	renewing, releasingAgain := send(renew(old)), send(release(old))
-	t.network.heal()
-	t.notef("network", "delivers the entries")
-	first, bob, renewed, second := t.receive(releasing), t.receive(acquiring), t.receive(renewing), t.receive(releasingAgain)
-	const hint = "Your server probably checks the token before it proposes the command. Make the decision inside Apply."
-	switch {
-	case first.ok() && second.ok():
-		t.fail(ruleCurrentToken, "Both releases succeeded, although one of them had already ended the grant.", hint)
-	case renewed.ok() && !renewed.shows(old):
-		t.fail(ruleCurrentToken, "The renew succeeded, but not for alice's grant.", hint)
-	case bob.ok():
-		t.expectHeld(bob, ruleCurrentToken, hint)
-	}
-}
+// This file has the stages redirect, restart and snapshot, in which no grant expires.
 
 func redirects(t *trial) {
 	n1, n2 := t.nodes[0], t.nodes[1]
 	t.notef("check", "starts three nodes, which have not elected a leader yet")
-	if r := t.tell(t.send(n2, acquire("alice", "jobs", long), patience)); r.status != http.StatusServiceUnavailable {
-		t.fail(ruleRedirect, "n2 knows no leader, so it must return errNoLeader.",
-			"On a node that is not the leader, Raft's futures fail with raft.ErrNotLeader, and s.raft.LeaderWithID returns empty strings "+
-				"if no leader is known.")
+	unknown := reply{to: get("jobs"), Holder: "alice", Token: 1}
+	for _, q := range []request{acquire("alice", "jobs", long), renew(unknown), release(unknown), get("jobs")} {
+		if r := t.tell(t.send(n2, q, patience)); r.status != http.StatusServiceUnavailable {
+			t.fail(ruleRedirect, fmt.Sprintf("n2 knows no leader, so its method %s must return errNoLeader.", q.kind),
+				"On a node that is not the leader, Raft's futures fail with raft.ErrNotLeader, and s.raft.LeaderWithID returns empty strings "+
+					"if no leader is known.")
+		}
 	}
 	// The second round shows whether a former leader notices that it is a follower.
 	for _, roles := range [][2]*node{{n1, n2}, {n2, n1}} {
@@ -124,8 +27,13 @@ func redirects(t *trial) {
 		t.elect(leader)
 		g := t.grant("alice", "jobs-"+leader.name, long)
 		t.awaitReplication()
-		for _, q := range []request{acquire("bob", "mail", long), renew(g), release(g), get(g.to.Name)} {
+		for _, q := range []request{acquire("bob", "mail", long), renew(g), release(g), get(g.to.Name), get("mail")} {
 			t.expectRedirect(follower, q)
+		}
+		for _, f := range slices.Concat(model{name: g.to.Name, current: g}.refusals(), model{name: "mail"}.refusals()) {
+			if !f.needsToken() || f.Token != 0 { // See isDecision.
+				t.expectRedirect(follower, f.request)
+			}
 		}
 	}
 }
@@ -146,18 +54,28 @@ func (t *trial) expectRedirect(follower *node, q request) {
 	}
 	t.tell(r)
 	t.fail(ruleRedirect, fmt.Sprintf("%s is a follower and knows that %s leads, so its method %s must return a redirectError.", follower, t.leader, q.kind),
-		"A follower's table may be out of date, so even a get belongs on the leader.")
+		"A follower's table may be out of date, so even a get or a refusal belongs on the leader.")
 }
 
-// recovery makes two grants and releases one, lets restart bring up a new leader, and checks its state.
+// recovery leaves one lease in each state, lets restart bring up a new leader, and uses the leases again.
 func recovery(t *trial, restart func(), advice string) {
 	t.begin()
-	held := t.grant("alice", "jobs", long)
+	held := []reply{t.grant("alice", "jobs", long+time.Millisecond), t.grant("alice", "backup", long)}
+	t.renew(held[1])
 	t.release(t.grant("bob", "mail", long))
 	restart()
 	t.writeSpare()
-	t.expectHeld(held, ruleDurable, "alice's grant did not survive the restart unchanged. "+advice)
+	for _, g := range held {
+		t.expectHeld(g, ruleDurable, "alice's grant did not survive the restart unchanged. "+advice)
+	}
 	t.expectFree("mail", ruleDurable, "bob's release did not survive the restart. "+advice)
+	for _, g := range held {
+		isIntact := !t.do(acquire("bob", g.to.Name, long)).ok() && t.do(renew(g)).shows(g) && t.do(release(g)).ok()
+		if !isIntact {
+			t.fail(ruleDurable, "A get shows alice's grant, but the last request was not handled as it was before the restart.", advice)
+		}
+	}
+	t.grant("alice", "mail", long)
 }
 
 func restartFromLog(t *trial) {
@@ -181,15 +99,27 @@ func restartFromSnapshot(t *trial) {
 		"encoding/json and encoding/gob skip fields whose names begin with a lowercase letter.")
 }
 
+// restartWithoutLeases restores a snapshot in which no lease is held.
+func restartWithoutLeases(t *trial) {
+	n1, _, _ := t.begin()
+	t.release(t.grant("alice", "jobs", long))
+	t.snapshot(n1)
+	t.notef(n1, "takes a snapshot while no lease is held")
+	t.restartAll()
+	t.elect(n1)
+	t.tokenAdvice = "A snapshot must contain the counter from which the tokens come, even if no lease is held."
+	t.grant("bob", "jobs", long)
+}
+
 // installSnapshot makes a follower restore a snapshot while its table is not empty.
 func installSnapshot(t *trial) {
 	n1, _, n3 := t.begin()
-	g := t.grant("alice", "jobs", long)
+	g, replaced := t.grant("alice", "jobs", long), t.grant("alice", "mail", long)
 	t.awaitReplication()
 	t.network.hold(touching(n3))
-	t.notef("network", "cuts off n3, which has applied alice's grant")
+	t.notef("network", "cuts off n3, which has applied alice's grants")
 	// The first spare entries fill the requests that are held on their way to n3. The others push
-	// the release out of the 8 entries that the log keeps after a snapshot.
+	// the changes out of the 8 entries that the log keeps after a snapshot.
 	writeSpares := func() {
 		for range 10 {
 			t.writeSpare()
@@ -197,9 +127,11 @@ func installSnapshot(t *trial) {
 	}
 	writeSpares()
 	t.release(g)
+	t.release(replaced)
+	missed := []reply{t.grant("bob", "mail", long), t.grant("bob", "backup", long)}
 	writeSpares()
 	t.snapshot(n1)
-	t.notef(n1, "takes a snapshot, and deletes the release from its log")
+	t.notef(n1, "takes a snapshot, and deletes these changes from its log")
 	t.network.heal()
 	if !t.within(directedTimeout/2, func() bool { return t.network.hasInstalled(n3) }) {
 		t.retry = true
@@ -212,4 +144,7 @@ func installSnapshot(t *trial) {
 	t.writeSpare()
 	t.expectFree("jobs", ruleDurable, "n3 still has the grant that alice released. Restore must replace the whole table, but yours keeps "+
 		"leases that are not in the snapshot. Decoding into an existing map only adds to it, so decode into a new map.")
+	for _, g := range missed {
+		t.expectHeld(g, ruleDurable, "Restore must replace the whole table, also on a node that already has leases.")
+	}
 }

@@ -39,6 +39,7 @@ type chaos struct {
 	stopping atomic.Bool
 	grants   map[*node]*atomic.Int64 // number of grants that each node has acknowledged
 	requests atomic.Int64
+	refused  atomic.Pointer[reply] // the latest acquire that was refused
 	faults   []event
 }
 
@@ -115,11 +116,17 @@ func (c *chaos) awaitGrant(faulty *node) {
 		return sum
 	}
 	before := count()
-	if !c.within(patience, func() bool { return count() > before }) {
-		c.notef("clients", "try to acquire %q and %q for %v, without success", chaosLeases[0], chaosLeases[1], patience)
-		c.fail(ruleExpires, "A majority of the nodes is running, and all TTLs are below one second, but no lease is granted any more.",
-			"Either the leader has no timer for a grant, or it is stuck. Look for a goroutine that ends or blocks when a proposal fails.")
+	if c.within(patience, func() bool { return count() > before }) {
+		return
 	}
+	c.notef("clients", "try to acquire %q and %q for %v, without success", chaosLeases[0], chaosLeases[1], patience)
+	if r := c.refused.Load(); r != nil && r.node != faulty && time.Since(r.sent) < patience/2 {
+		c.tell(*r)
+		c.fail(ruleExpires, "All TTLs are below one second, and nobody renews, but the leases remain held.",
+			"Either the leader has no timer for a grant, or something keeps restarting the timer, or Apply ignores the expiry.")
+	}
+	c.fail(ruleAPI, "A majority of the nodes is running, but acquires are neither granted nor refused.",
+		"The leader is stuck, or never becomes ready. Look for a mutex that stays locked, or a goroutine that ends, when a proposal fails.")
 }
 
 func (c *chaos) noteFault(n *node, text string) {
@@ -175,6 +182,9 @@ func (c *chaos) contend(holder string, random *rand.Rand) {
 	for c.rest(random, 100*time.Millisecond) {
 		ttl := between(random, 200*time.Millisecond, 600*time.Millisecond)
 		g := call(acquire(holder, chaosLeases[random.IntN(len(chaosLeases))], ttl))
+		if outcomeOf(g) == history.Refused {
+			c.refused.Store(&g)
+		}
 		if !g.ok() {
 			continue
 		}
@@ -240,7 +250,8 @@ var properties = []struct {
 	{"P4", ruleTokens, "Compute the token inside Apply, and only from replicated state."},
 	{"P10", ruleCurrentToken, "Either a node responded from an outdated table, or the token is checked before the command is proposed instead of inside Apply."},
 	{"P8", ruleNeverEarly, "Either Apply let an outdated command end or replace the grant, or a node responded from an outdated table."},
-	{"P5b", ruleOneHolder, "Look for a decision that is made outside Apply, and for a 307 or 503 after the command was proposed."},
+	{"P5b", ruleOneHolder, "Compare the responses with the API's table. If Apply follows that table, look for a decision that is made " +
+		"outside Apply, and for a 307 or 503 after the command was proposed."},
 }
 
 // judge returns a failure that tells the story of the first violation in the history, or nil.
@@ -258,8 +269,12 @@ func judge(h *history.History, faults []event) error {
 		}
 		v := result.Violations[0]
 		rule := p.rule
-		if n := len(v.Operations); n > 0 && v.Operations[n-1].Kind == history.Get && rule != ruleNeverEarly {
-			rule = ruleReads
+		if n := len(v.Operations); n > 0 {
+			// The last operation is the one that the others contradict. P5b covers every kind of request.
+			kind := v.Operations[n-1].Kind
+			if isStaleRead := kind == history.Get && rule != ruleNeverEarly; isStaleRead || p.id == "P5b" {
+				rule = ruleOf(kind)
+			}
 		}
 		return &exercise.Failure{
 			Story: retell(v.Operations, faults), Rule: rule,

@@ -13,8 +13,10 @@ import (
 	"leasehold/torture/history"
 )
 
-// long is the TTL of grants that must not expire during an experiment.
-const long = time.Hour
+const (
+	long           = time.Hour                              // the TTL of grants that must not expire during an experiment
+	minTTL, maxTTL = 100 * time.Millisecond, 24 * time.Hour // the limits of the API
+)
 
 // request is a call of the API.
 type request struct {
@@ -40,10 +42,7 @@ func release(g reply) request {
 
 func get(name string) request { return request{kind: history.Get, Name: name, Holder: "reader"} }
 
-func (q request) by(holder string) request {
-	q.Holder = holder
-	return q
-}
+func (q request) needsToken() bool { return q.kind == history.Renew || q.kind == history.Release }
 
 func (q request) ttl() time.Duration { return time.Duration(q.TTLMillis) * time.Millisecond }
 
@@ -57,10 +56,10 @@ func (q request) path() string {
 // describe returns the request as a part of a story, such as `renew "jobs" with token 4 at n1`.
 func (q request) describe(at string) string {
 	text := fmt.Sprintf("%s %q", q.kind, q.Name)
-	if q.Token != 0 {
+	if q.needsToken() {
 		text += fmt.Sprintf(" with token %d", q.Token)
-	} else if q.ttl() == long {
-		text += " for 1h"
+	} else if q.ttl() >= time.Hour && q.ttl()%time.Hour == 0 {
+		text += fmt.Sprintf(" for %dh", q.ttl()/time.Hour)
 	} else if q.TTLMillis != 0 {
 		text += fmt.Sprintf(" for %v", q.ttl())
 	}
@@ -95,6 +94,18 @@ func (r *reply) decode(response *http.Response, body []byte, err error) {
 }
 
 func (r reply) ok() bool { return r.status == http.StatusOK && r.err == nil }
+
+// isDecision reports whether r is a success or a refusal. Tokens are positive, so a solution may also
+// refuse the token 0 as invalid.
+func (r reply) isDecision() bool {
+	switch r.status {
+	case http.StatusOK, http.StatusConflict, http.StatusGone:
+		return r.err == nil
+	case http.StatusBadRequest:
+		return r.to.needsToken() && r.to.Token == 0
+	}
+	return false
+}
 
 // shows reports whether r describes the grant g.
 func (r reply) shows(g reply) bool {
@@ -179,6 +190,16 @@ func (t *trial) sendLater(n *node, q request) <-chan reply {
 	return pending
 }
 
+// enqueue is like sendLater, and waits until the request is in the node's log.
+func (t *trial) enqueue(n *node, q request) <-chan reply {
+	before, pending := t.stats(n).LastIndex, t.sendLater(n, q)
+	// A solution may handle one request at a time, so the entry need not appear.
+	if !t.within(time.Second/2, func() bool { return t.stats(n).LastIndex > before }) {
+		t.excuse()
+	}
+	return pending
+}
+
 // receive waits for the response to sendLater.
 func (t *trial) receive(pending <-chan reply) reply {
 	r := <-pending
@@ -199,7 +220,7 @@ func (t *trial) ask(q request) (r reply) {
 		r = t.send(t.leader, q, patience)
 		return r.status != http.StatusServiceUnavailable && r.status != http.StatusTemporaryRedirect
 	})
-	if r.err == nil && (r.ok() || r.status == http.StatusConflict || r.status == http.StatusGone) {
+	if r.isDecision() {
 		return r
 	}
 	t.failUnusable(t.tell(r))
@@ -255,7 +276,8 @@ func (t *trial) checkGrant(r reply, matters bool) reply {
 	}
 	switch {
 	case !r.ok():
-		t.fail(ruleOneHolder, fmt.Sprintf("The lease %q was free, but the acquire was refused.", r.to.Name), "")
+		t.fail(ruleOneHolder, fmt.Sprintf("The lease %q was free, but the acquire was refused.", r.to.Name),
+			"Only a current grant of a lease with exactly this name may cause errHeld.")
 	case !complete:
 		t.fail(ruleAPI, fmt.Sprintf("The grant must have the holder %q, a TTL of %d ms and a token above 0, but it has the holder %.40q, "+
 			"a TTL of %d ms and the token %d.", r.to.Holder, r.to.TTLMillis, r.Holder, r.TTLMillis, r.Token),
@@ -268,37 +290,49 @@ func (t *trial) checkGrant(r reply, matters bool) reply {
 	return r
 }
 
-// expect sends a request to the leader, and fails unless the response has the given error code. The
-// empty code stands for success.
-func (t *trial) expect(q request, code string, rule int, hint string) reply {
+// renew renews a grant that has a long TTL.
+func (t *trial) renew(g reply) {
+	if r := t.expectSuccess(renew(g)); !r.shows(g) {
+		t.fail(ruleAPI, fmt.Sprintf("The renew must return the grant unchanged, but it returned the holder %.40q, a TTL of %d ms and the token %d.",
+			r.Holder, r.TTLMillis, r.Token), "A renew keeps the token, and its request contains no TTL. Return the grant that is stored in the table.")
+	}
+}
+
+// release ends a grant that has a long TTL.
+func (t *trial) release(g reply) { t.expectSuccess(release(g)) }
+
+// expectSuccess sends a renew or a release for the current grant.
+func (t *trial) expectSuccess(q request) reply {
 	r := t.do(q)
-	if r.Code != code && code == "" {
-		t.fail(rule, "The last request must succeed.", hint)
-	} else if r.Code != code {
-		t.fail(rule, fmt.Sprintf("The last request must be refused with the code %s.", code), hint)
+	if !r.ok() {
+		t.fail(ruleCurrentToken, fmt.Sprintf("The %s had the token and the holder of the current grant, but it was refused.", q.kind),
+			"Check that your command carries the name, the holder and the token, and what Apply compares them with.")
 	}
 	return r
 }
 
-// release ends a grant that has a long TTL.
-func (t *trial) release(g reply) {
-	t.expect(release(g), "", ruleCurrentToken, "The release had the token and the holder of the current grant, but it was refused.")
-}
-
 // expectHeld fails unless a get shows the grant g.
 func (t *trial) expectHeld(g reply, rule int, hint string) {
-	r := t.do(get(g.to.Name))
-	if r.Token == g.Token && r.TTLMillis != g.TTLMillis {
-		t.fail(rule, fmt.Sprintf("The get returned a TTL of %d ms instead of %d ms.", r.TTLMillis, g.TTLMillis), hint)
-	}
-	if !r.shows(g) {
-		t.fail(rule, fmt.Sprintf("The get must show %s's grant with token %d.", g.Holder, g.Token), hint)
+	if r := t.do(get(g.to.Name)); !r.shows(g) {
+		t.failState(r, g, rule, hint)
 	}
 }
 
 // expectFree fails unless a get shows that the lease is free.
 func (t *trial) expectFree(name string, rule int, hint string) {
-	if !t.do(get(name)).isFree() {
-		t.fail(rule, "The get must show that the lease is free.", hint)
+	if r := t.do(get(name)); !r.isFree() {
+		t.failState(r, reply{}, rule, hint)
 	}
+}
+
+// failState explains the response to a get that does not show the grant g. If g is the zero value,
+// the lease should have been free.
+func (t *trial) failState(r, g reply, rule int, hint string) {
+	switch {
+	case !g.ok():
+		t.fail(rule, "The get must show that the lease is free.", hint)
+	case r.Token == g.Token && r.TTLMillis != g.TTLMillis:
+		t.fail(rule, fmt.Sprintf("The get returned a TTL of %d ms instead of %d ms.", r.TTLMillis, g.TTLMillis), hint)
+	}
+	t.fail(rule, fmt.Sprintf("The get must show %s's grant with token %d.", g.Holder, g.Token), hint)
 }

@@ -193,6 +193,16 @@ func (t *trial) begin() (n1, n2, n3 *node) {
 	return t.nodes[0], t.nodes[1], t.nodes[2]
 }
 
+func (t *trial) delayEntries() {
+	t.network.hold(entries)
+	t.notef("network", "delays %s's log entries, so nothing can be committed", t.leader)
+}
+
+func (t *trial) deliverEntries() {
+	t.network.heal()
+	t.notef("network", "delivers the entries")
+}
+
 // successor returns the follower with the most up-to-date log, which can win an election.
 func (t *trial) successor() *node {
 	followers := slices.DeleteFunc(slices.Clone(t.nodes), func(n *node) bool { return n == t.leader })

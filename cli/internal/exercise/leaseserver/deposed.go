@@ -11,49 +11,73 @@ import (
 // This file has the experiments in which a leader knows less than it believes: the stages unknown
 // and reads.
 
-// deposeDuringAcquire replaces the leader when an entry has reached a follower without the leader's
-// knowledge. It lets the leader commit the given number of entries before that one.
-func (t *trial) deposeDuringAcquire(committed uint64) <-chan reply {
+// deposeDuring replaces the leader when an entry has reached a follower without the leader's
+// knowledge. It lets the leader commit the given number of entries before that one. It returns the
+// deposed leader's response to q, and the new leader's response to a get.
+func (t *trial) deposeDuring(q request, committed uint64) (response, state reply) {
 	t.writeSpare()
 	t.awaitReplication()
 	old, last := t.leader, t.stats(t.leader).LastIndex+committed
 	t.network.hold(func(m message) bool { return m.lastEntry > last && m.response })
-	pending := t.sendLater(old, acquire("alice", "jobs", long))
-	t.await("a follower has stored the acquire", func() bool { return t.stats(t.successor()).LastIndex > last && t.network.isHolding() })
+	pending := t.sendLater(old, q)
+	t.await("a follower has stored the entry", func() bool {
+		// A solution may respond to a get or a renew without an entry.
+		return len(pending) > 0 || t.stats(t.successor()).LastIndex > last && t.network.isHolding()
+	})
 	t.network.hold(touching(old))
 	t.notef("network", "cuts off %s after a follower has stored the entry, but before %[1]s hears of that", old)
 	t.elect(t.successor())
 	t.writeSpare()
-	return pending
-}
-
-// unknownOutcome deposes a leader whose acquire has reached the followers, without its knowing.
-func unknownOutcome(t *trial) {
-	old, _, _ := t.begin()
-	pending := t.deposeDuringAcquire(0)
-	// A solution may commit other entries before the acquire, such as a barrier.
-	for others := uint64(1); t.do(get("jobs")).Holder != "alice"; others++ {
-		if others > 3 {
-			t.inconclusive("the new leader did not commit the old leader's entry")
-		}
-		t.network.heal()
-		t.receive(pending)
-		t.forget()
-		old = t.leader
-		pending = t.deposeDuringAcquire(others)
-	}
+	state = t.do(get(q.Name))
 	// If the old leader received the acknowledgement now, it would know the outcome.
 	t.network.hold(func(m message) bool { return m.caller == old })
 	t.notef(old, "hears from the new leader and steps down")
-	switch r := t.receive(pending); r.status {
+	response = t.receive(pending)
+	t.network.heal()
+	return response, state
+}
+
+// unknownOutcome returns an experiment that deposes the leader during a request that would succeed.
+// build makes the request from a grant of alice.
+func unknownOutcome(build func(g reply) request) experiment {
+	return func(t *trial) {
+		t.begin()
+		q := build(t.grant("alice", "jobs", long))
+		// A solution may commit other entries before the command, such as a barrier.
+		for others := range uint64(4) {
+			r, state := t.deposeDuring(q, others)
+			switch q.kind {
+			case history.Acquire, history.Release:
+				if state.isFree() != (q.kind == history.Release) {
+					continue
+				}
+			default:
+				// A get has no effect, and neither has a renew, because the election restarts the TTL.
+				if r.status == http.StatusTemporaryRedirect || r.status == http.StatusServiceUnavailable {
+					return
+				}
+			}
+			t.expectUnknown(r)
+			return
+		}
+		t.inconclusive("the new leader did not commit the old leader's entry")
+	}
+}
+
+func acquireAnother(g reply) request { return acquire(g.Holder, "mail", long) }
+func getSame(g reply) request        { return get(g.to.Name) }
+
+// expectUnknown checks a deposed leader's response to a request that the new leader has committed.
+func (t *trial) expectUnknown(r reply) {
+	switch r.status {
 	case http.StatusGatewayTimeout, http.StatusOK:
 	case 0:
 		t.failUnusable(r)
 	case http.StatusInternalServerError:
-		t.fail(ruleUnknown, old.name+" cannot know whether the next leader commits its entry, so it must return errUnknown.",
+		t.fail(ruleUnknown, fmt.Sprintf("%s cannot know whether the next leader commits its entry, so its method %s must return errUnknown.", r.node, r.to.kind),
 			"Raft reports this case as raft.ErrLeadershipLost.")
 	default:
-		t.fail(ruleUnknown, old.name+" told alice that her acquire had no effect, but she holds the lease.",
+		t.fail(ruleUnknown, fmt.Sprintf("%s reported that the %s had failed, but the new leader committed it.", r.node, r.to.kind),
 			"Only raft.ErrNotLeader means that the entry was never appended. After raft.ErrLeadershipLost the next leader may still "+
 				"commit it, so return errUnknown.")
 	}

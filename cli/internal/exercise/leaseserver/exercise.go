@@ -7,13 +7,14 @@
 // directed: the election timeout is so long that the check decides who leads, and the network holds
 // back exactly the messages that expose one mistake. The last stage (chaos.go) is random.
 //
-// Start with an experiment in basics.go, and then read trial.go, which runs it.
+// Start with an experiment in grant.go, and then read trial.go, which runs it.
 package leaseserver
 
 import (
 	"time"
 
 	"leasehold/cli/internal/exercise"
+	"leasehold/torture/history"
 )
 
 // The numbers of the rules.
@@ -31,6 +32,17 @@ const (
 	ruleUnknown
 	ruleReads
 )
+
+// ruleOf returns the rule that decides the response to a kind of request.
+func ruleOf(kind history.Kind) int {
+	switch kind {
+	case history.Acquire:
+		return ruleOneHolder
+	case history.Get:
+		return ruleReads
+	}
+	return ruleCurrentToken
+}
 
 // Exercise is exercise 3.
 var Exercise = exercise.Exercise{
@@ -53,15 +65,21 @@ var Exercise = exercise.Exercise{
 	},
 	Prepare: exercise.Build,
 	Stages: []exercise.Stage{
-		{Name: "grant", About: "the leader grants, renews and releases leases", Check: directed(oneClientAtATime, concurrentAcquires, requestsBehindRelease)},
+		{Name: "grant", About: "the leader grants, renews and releases leases", Check: directed(everyState, concurrentAcquires, requestsBehindRelease, independentRequests)},
 		{Name: "redirect", About: "followers send clients to the leader", Check: directed(redirects)},
 		{Name: "restart", About: "leases and tokens survive a restart", Check: directed(restartFromLog)},
-		{Name: "snapshot", About: "a snapshot can replace the log", Check: directed(restartFromSnapshot, installSnapshot)},
-		{Name: "expiry", About: "a grant expires after its TTL, and not before", Check: directed(plainExpiry, renewalPostponesExpiry, timerOfEarlierGrant, surplusRenewals)},
+		{Name: "snapshot", About: "a snapshot can replace the log", Check: directed(restartFromSnapshot, restartWithoutLeases, installSnapshot)},
+		{
+			Name: "expiry", About: "a grant expires after its TTL, and not before",
+			Check: directed(plainExpiry, renewalPostponesExpiry, otherLeases, manyExpiries, unobservedExpiry, successfulRequests, refusedRequests),
+		},
 		{Name: "replay", About: "replaying the log gives the same leases", Check: directed(replayAfterExpiry)},
-		{Name: "race", About: "an expiry does not undo a renewal", Check: directed(renewalRacesExpiry, newGrantRacesExpiry)},
-		{Name: "failover", About: "a new leader restarts every TTL", Check: directed(leaderCrashes, leaderReturns, expiryAfterRestore)},
-		{Name: "unknown", About: "a deposed leader admits that it does not know the outcome", Check: directed(unknownOutcome)},
+		{Name: "race", About: "an expiry does not undo a renewal", Check: directed(renewalRacesExpiry, newGrantRacesExpiry, requestsBehindExpiry)},
+		{Name: "failover", About: "a new leader restarts every TTL", Check: directed(leaderCrashes, leaderReturns, expiryAfterRestore, expiryFails)},
+		{
+			Name: "unknown", About: "a deposed leader admits that it does not know the outcome",
+			Check: directed(unknownOutcome(acquireAnother), unknownOutcome(release), unknownOutcome(renew), unknownOutcome(getSame)),
+		},
 		{
 			Name: "reads", About: "no response comes from an outdated table", Limit: 10 * time.Minute,
 			Check: directed(

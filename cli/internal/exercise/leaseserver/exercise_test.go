@@ -59,6 +59,10 @@ func TestJudgeTellsTheStoryOfAViolation(t *testing.T) {
 		Client: "reader", Kind: history.Get, Name: "jobs", Call: 6200 * ms, Return: 6210 * ms, Outcome: history.OK,
 		Answer: history.Answer{Node: "n1", State: "held", Holder: "alice", Token: 5},
 	}
+	wrongCode := history.Operation{
+		Client: "alice", Kind: history.Renew, Name: "jobs", Holder: "alice", Token: 5, Call: 6200 * ms, Return: 6210 * ms,
+		Outcome: history.Refused, Code: "not_holder", Answer: history.Answer{Node: "n2"},
+	}
 	alice := granted(5000*ms, "alice", 5)
 	faults := []event{{time.Second, "n3", "is killed"}, {5050 * ms, "n1", "is paused"}, {time.Minute, "n3", "is killed"}}
 	for name, test := range map[string]struct {
@@ -69,6 +73,7 @@ func TestJudgeTellsTheStoryOfAViolation(t *testing.T) {
 		"correct":      {[]history.Operation{alice, granted(6000*ms, "bob", 9)}, 0, ""},
 		"lower token":  {[]history.Operation{alice, granted(6000*ms, "bob", 2)}, ruleTokens, "granted with token 2"},
 		"early expiry": {[]history.Operation{alice, granted(5100*ms, "bob", 9)}, ruleNeverEarly, "granted with token 9"},
+		"wrong code":   {[]history.Operation{alice, granted(6000*ms, "bob", 9), wrongCode}, ruleCurrentToken, "not_holder"},
 		"stale read":   {[]history.Operation{alice, granted(6000*ms, "bob", 9), staleRead}, ruleReads, `get "jobs" at n1 → at 6.21s: held by alice`},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -38,7 +38,7 @@ type trial struct {
 	job     *exercise.Job
 	timeout time.Duration // the nodes' election timeout
 	client  *http.Client
-	tasks   sync.WaitGroup // goroutines that end with ctx
+	tasks   *sync.WaitGroup // goroutines that end with ctx
 	story   *story.Story
 	period  machine.Period // since the start of the trial
 
@@ -95,6 +95,7 @@ func (e experiment) run(ctx context.Context, job *exercise.Job, timeout time.Dur
 func (e experiment) runOnce(ctx context.Context, job *exercise.Job, timeout time.Duration) *trial {
 	ctx, cancel := context.WithCancel(ctx)
 	t := &trial{ctx: ctx, job: job, timeout: timeout, client: newClient(), story: story.New(), period: job.Machine.Begin()}
+	t.tasks = new(sync.WaitGroup)
 	t.tokenAdvice = "Tokens must increase across all leases, and must not start again when a lease is released. " +
 		"Look for a number in the log entry that already has this property."
 	var script sync.WaitGroup
@@ -113,6 +114,24 @@ func (e experiment) runOnce(ctx context.Context, job *exercise.Job, timeout time
 	t.tasks.Wait()
 	t.client.CloseIdleConnections()
 	return t
+}
+
+// sideBySide runs scripts concurrently on the trial's cluster, and reports the first problem in the
+// order of the arguments. Each script has a copy of the trial and of its story, so the scripts share
+// only the cluster. They must use different leases, and must not change the nodes or the network.
+func (t *trial) sideBySide(scripts ...experiment) {
+	copies := make([]trial, len(scripts))
+	var running sync.WaitGroup
+	for i, script := range scripts {
+		copies[i] = *t
+		copies[i].story = t.story.Clone()
+		running.Go(func() { script(&copies[i]) })
+	}
+	running.Wait()
+	for _, c := range copies {
+		t.retry = c.retry
+		t.must(c.err)
+	}
 }
 
 // stop ends the experiment with an outcome.
@@ -199,6 +218,17 @@ func (t *trial) within(d time.Duration, condition func() bool) bool {
 		t.sleepUntil(time.Now().Add(pollInterval))
 	}
 	return false
+}
+
+// before reports whether the condition becomes true before the deadline. Unlike within, it reads the
+// clock. It polls at least once after the deadline before it gives up.
+func (t *trial) before(deadline time.Time, condition func() bool) bool {
+	for {
+		last := time.Now().After(deadline)
+		if met := t.within(pollInterval, condition); met || last {
+			return met
+		}
+	}
 }
 
 // await waits for a condition that depends on Raft and not on the student's code.

@@ -1,0 +1,115 @@
+package leaseserver
+
+import "time"
+
+// This file has the stage failover.
+
+const noInheritedTimers = "Grants do expire without a failover, so the new leader starts no timers for the grants that it inherits. " +
+	"When a node becomes the leader, it must start a timer for every lease in the table, including leases that are granted by entries that it applies later."
+
+// leaderCrashes leaves the cluster without a leader until the old deadlines have passed. One grant
+// is never renewed, one is renewed before the failover, and one after it.
+func leaderCrashes(t *trial) {
+	n1, n2, _ := t.begin()
+	plain, renewedBefore, renewedAfter := t.grant("alice", "jobs", short), t.grant("bob", "mail", short), t.grant("bob", "backup", short)
+	latest := t.tell(t.renewInTime(renewedBefore))
+	t.awaitReplication()
+	t.kill(n1)
+	t.beforeDeadline(plain)
+	t.notef(n1, "is killed; without a leader, nobody can renew")
+	t.sleepUntil(latest.deadline())
+	e := expiry{
+		time.Now().Add(short), ruleFailover,
+		"The new leader does not restart the TTLs of all grants: it uses a deadline from before its election, or treats a missing " +
+			"deadline as one that has passed. It must count a full TTL from the time at which it became the leader.",
+		noInheritedTimers,
+	}
+	t.elect(n2)
+	t.writeSpare()
+	t.sideBySide(
+		func(t *trial) { t.expectExpiry(plain, e) },
+		func(t *trial) { t.expectExpiry(renewedBefore, e) },
+		func(t *trial) {
+			t.sleepUntil(e.notBefore.Add(-short / 2))
+			renewed := t.do(renew(renewedAfter))
+			if !renewed.ok() {
+				t.checkExpiry(sighting{grant: renewedAfter, last: renewed, ended: true}, e)
+			}
+			const hint = "A renew must also restart the timer of a grant that the leader has inherited."
+			t.expectExpiry(renewedAfter, afterTTL(renewed, hint, hint))
+		},
+	)
+}
+
+// leaderReturns elects a node that still has the timers of its earlier term.
+func leaderReturns(t *trial) {
+	n1, n2, _ := t.begin()
+	g := t.grant("alice", "jobs", short)
+	t.sleepUntil(g.sent.Add(short / 8)) // Let a solution that scans the table see the grant.
+	t.awaitReplication()
+	t.elect(n2)
+	t.sleepUntil(g.sent.Add(short * 6 / 10))
+	t.awaitReplication()
+	notBefore := time.Now().Add(short)
+	t.elect(n1)
+	t.beforeDeadline(g)
+	t.expectExpiry(g, expiry{
+		notBefore, ruleFailover,
+		"n1 still used a timer from its earlier term as the leader. Discard all timers when the term changes.",
+		"A node that is elected a second time must start its timers again.",
+	})
+}
+
+// expiryAfterRestore lets a node that restored a snapshot expire a grant on nodes that did not.
+func expiryAfterRestore(t *trial) {
+	n1, n2, _ := t.begin()
+	old := t.grant("alice", "jobs", medium)
+	renewed := t.tell(t.renewInTime(old)) // A count of renewals is now no longer zero.
+	t.snapshot(n1)
+	t.notef(n1, "takes a snapshot; n2 and n3 have only their logs")
+	t.restartAll()
+	t.beforeDeadline(renewed)
+	notBefore := time.Now().Add(medium)
+	t.elect(n1)
+	t.writeSpare()
+	t.expectExpiry(old, expiry{
+		notBefore, ruleFailover,
+		"A new leader must give each grant its own full TTL, also if the grant comes from Restore.",
+		"Shorter grants do expire after a failover. Either the leader starts no timers for the leases that come from Restore, " +
+			"or it gives the grants that it inherits more than one TTL.",
+	})
+	g := t.grant("bob", "jobs", long)
+	t.awaitReplication()
+	t.elect(n2)
+	t.writeSpareWithAnyToken()
+	t.expectHeld(g, ruleDeterministic, "n1 and n2 applied the same entries with different results. Only n1 started from a snapshot, so "+
+		"the snapshot omits a field on which the expire command depends, such as the index or the number of the last renewal.")
+}
+
+// expiryFails elects a node again whose expiry was never committed.
+func expiryFails(t *trial) {
+	n1, _, _ := t.begin()
+	g := t.grant("alice", "jobs", short)
+	t.awaitReplication()
+	t.network.hold(touching(n1))
+	t.beforeDeadline(g)
+	t.notef("network", "cuts off n1")
+	t.awaitExpireEntry(g)
+	elected := time.Now()
+	t.elect(t.successor())
+	t.writeSpare()
+	t.network.heal()
+	t.awaitReplication()
+	t.notef(n1, "is reachable again, and discards the entries that it could not commit")
+	notBefore := time.Now().Add(short)
+	t.elect(n1)
+	if time.Since(elected) > short-rounding {
+		t.inconclusive("a grant reached its deadline before the experiment was ready")
+	}
+	t.expectExpiry(g, expiry{
+		notBefore, ruleFailover,
+		"n1 acted on an expiry that it had decided in its earlier term. When a proposal fails, the decision is void.",
+		"n1's first attempt to expire the grant failed. Look for a goroutine that ends or blocks when a proposal fails, " +
+			"and for a mark such as \"expiry in progress\" that is never cleared.",
+	})
+}
