@@ -206,6 +206,9 @@ func readWrongSolution(t *testing.T, file string) wrongSolution {
 	if parts == nil {
 		t.Fatalf(`%s: the second line must be "fails STAGE, rule N: PHRASE"`, file)
 	}
+	if parts[1] == "chaos" {
+		t.Fatalf("%s: chaos finds a mistake only by luck, so an earlier stage must force it", file)
+	}
 	rule, _ := strconv.Atoi(parts[2]) // the pattern allows only digits
 	return wrongSolution{title, parts[1], rule, parts[3], edits}
 }

@@ -14,7 +14,9 @@ func redirects(t *trial) {
 	t.notef("check", "starts three nodes, which have not elected a leader yet")
 	unknown := reply{to: get("jobs"), Holder: "alice", Token: 1}
 	for _, q := range []request{acquire("alice", "jobs", long), renew(unknown), release(unknown), get("jobs")} {
-		if r := t.tell(t.send(n2, q, patience)); r.status != http.StatusServiceUnavailable {
+		if r := t.tell(t.send(n2, q, patience)); r.status == 0 {
+			t.failUnusable(r)
+		} else if r.status != http.StatusServiceUnavailable {
 			t.fail(ruleRedirect, fmt.Sprintf("n2 knows no leader, so its method %s must return errNoLeader.", q.kind),
 				"On a node that is not the leader, Raft's futures fail with raft.ErrNotLeader, and s.raft.LeaderWithID returns empty strings "+
 					"if no leader is known.")

@@ -172,10 +172,18 @@ func (t *trial) elect(n *node) {
 
 // campaign is like elect, but adds nothing to the story.
 func (t *trial) campaign(n *node) {
+	t.startElection(n)
+	t.awaitElection(n)
+}
+
+func (t *trial) startElection(n *node) {
 	if err := t.network.timeoutNow(n); err != nil {
 		t.checkRunning()
 		t.inconclusive(fmt.Sprintf("%s could not be told to start an election (%v)", n, err))
 	}
+}
+
+func (t *trial) awaitElection(n *node) {
 	t.await(n.name+" is elected", func() bool {
 		s := t.stats(n)
 		if s.State != "Leader" || s.Term <= t.term {

@@ -65,7 +65,10 @@ var Exercise = exercise.Exercise{
 	},
 	Prepare: exercise.Build,
 	Stages: []exercise.Stage{
-		{Name: "grant", About: "the leader grants, renews and releases leases", Check: directed(everyState, concurrentAcquires, requestsBehindRelease, independentRequests)},
+		{
+			Name: "grant", About: "the leader grants, renews and releases leases",
+			Check: directed(grantLasts, everyState, concurrentAcquires, requestsBehindRelease, independentRequests),
+		},
 		{Name: "redirect", About: "followers send clients to the leader", Check: directed(redirects)},
 		{Name: "restart", About: "leases and tokens survive a restart", Check: directed(restartFromLog)},
 		{Name: "snapshot", About: "a snapshot can replace the log", Check: directed(restartFromSnapshot, restartWithoutLeases, installSnapshot)},

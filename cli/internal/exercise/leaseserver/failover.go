@@ -10,21 +10,28 @@ const noInheritedTimers = "Grants do expire without a failover, so the new leade
 // leaderCrashes leaves the cluster without a leader until the old deadlines have passed. One grant
 // is never renewed, one is renewed before the failover, and one after it.
 func leaderCrashes(t *trial) {
-	n1, n2, _ := t.begin()
+	n1, _, _ := t.begin()
 	plain, renewedBefore, renewedAfter := t.grant("alice", "jobs", short), t.grant("bob", "mail", short), t.grant("bob", "backup", short)
 	latest := t.tell(t.renewInTime(renewedBefore))
 	t.awaitReplication()
 	t.kill(n1)
 	t.beforeDeadline(plain)
 	t.notef(n1, "is killed; without a leader, nobody can renew")
+	t.sleepUntil(latest.sent.Add(short / 4))
+	candidate := t.successor()
+	t.network.hold(touching(candidate))
+	t.startElection(candidate)
+	t.notef(candidate, "becomes a candidate, but the network delays its requests for votes")
 	t.sleepUntil(latest.deadline())
 	e := expiry{
 		time.Now().Add(short), ruleFailover,
 		"The new leader does not restart the TTLs of all grants: it uses a deadline from before its election, or treats a missing " +
-			"deadline as one that has passed. It must count a full TTL from the time at which it became the leader.",
+			"deadline as one that has passed. It must count a full TTL from the time at which it became the leader, not a candidate.",
 		noInheritedTimers,
 	}
-	t.elect(n2)
+	t.network.heal()
+	t.awaitElection(candidate)
+	t.notef(candidate, "is elected leader")
 	t.writeSpare()
 	t.sideBySide(
 		func(t *trial) { t.expectExpiry(plain, e) },

@@ -4,6 +4,19 @@ import "time"
 
 // This file has the stage grant.
 
+// grantLasts comes first, because a grant that disappears by itself would fail the other experiments
+// at a random step.
+func grantLasts(t *trial) {
+	t.begin()
+	g := t.grant("alice", "jobs", long)
+	t.sleepUntil(g.received.Add(1500 * time.Millisecond))
+	if t.do(get("jobs")).isFree() && t.do(acquire("bob", "jobs", long)).ok() {
+		t.fail(ruleNeverEarly, "alice's grant has disappeared long before the end of its TTL.",
+			"Either Apply does not store the grant, or expireLeases ends it immediately. Check that every grant gets a deadline, "+
+				"and how you compare that deadline with the time.")
+	}
+}
+
 // everyState takes a lease through each state that it can reach without an expiry.
 func everyState(t *trial) {
 	t.begin()

@@ -76,7 +76,8 @@ func (m model) refusalsWith(holder string, token uint64) (both []refusal) {
 			"Test the token for equality, not only the holder."
 	case holder != g.Holder:
 		code = "not_holder"
-		hint = fmt.Sprintf("The token is current, but it belongs to %s, so %s's request must fail with errNotHolder.", g.Holder, holder)
+		hint = fmt.Sprintf("The token is current, but it belongs to %s, so %s's request must fail with errNotHolder. "+
+			"Your command must carry the name, the holder and the token.", g.Holder, holder)
 	default:
 		return nil
 	}
@@ -110,6 +111,7 @@ func (t *trial) expectState(m model, rule int, hint string, suspects ...reply) {
 
 // expectRefusals sends every request that the lease must refuse, and reads the lease after each.
 func (t *trial) expectRefusals(m model) {
+	t.awaitReplication() // If Apply blocks on the followers, the many entries would later block the leader too.
 	refusals := m.refusals()
 	for _, f := range refusals {
 		t.expectState(m, f.rule, "A request that is refused must not change the lease.", t.expectRefusal(f))
