@@ -26,7 +26,11 @@ func redirects(t *trial) {
 	for _, roles := range [][2]*node{{n1, n2}, {n2, n1}} {
 		leader, follower := roles[0], roles[1]
 		t.forget()
-		t.elect(leader)
+		if t.leader == nil {
+			t.elect(leader)
+		} else {
+			t.handOver(leader)
+		}
 		g := t.grant("alice", "jobs-"+leader.name, long)
 		t.awaitReplication()
 		for _, q := range []request{acquire("bob", "mail", long), renew(g), release(g), get(g.to.Name), get("mail")} {
@@ -62,7 +66,7 @@ func (t *trial) expectRedirect(follower *node, q request) {
 // recovery leaves one lease in each state, lets restart bring up a new leader, and uses the leases again.
 func recovery(t *trial, restart func(), advice string) {
 	t.begin()
-	held := []reply{t.grant("alice", "jobs", long+time.Millisecond), t.grant("alice", "backup", long)}
+	held := []reply{t.grant("alice", "jobs", 2*long), t.grant("alice", "backup", long)}
 	t.renew(held[1])
 	t.release(t.grant("bob", "mail", long))
 	restart()
@@ -83,7 +87,7 @@ func recovery(t *trial, restart func(), advice string) {
 func restartFromLog(t *trial) {
 	recovery(t, func() {
 		t.restartAll()
-		t.elect(t.nodes[1])
+		t.elect(t.successor())
 		t.tokenAdvice = "The token probably comes from a counter outside the state machine, which starts again after a restart and " +
 			"differs between nodes. Compute the token inside Apply, from the log entry or from the table."
 	}, "A node rebuilds its table by applying the log again. Make every change inside Apply, and compute it only from the entry and the table.")
@@ -142,7 +146,7 @@ func installSnapshot(t *trial) {
 	}
 	t.notef(n3, "is reachable again, and restores n1's snapshot")
 	t.awaitReplication()
-	t.elect(n3)
+	t.handOver(n3)
 	t.writeSpare()
 	t.expectFree("jobs", ruleDurable, "n3 still has the grant that alice released. Restore must replace the whole table, but yours keeps "+
 		"leases that are not in the snapshot. Decoding into an existing map only adds to it, so decode into a new map.")

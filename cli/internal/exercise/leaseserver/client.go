@@ -42,6 +42,11 @@ func release(g reply) request {
 
 func get(name string) request { return request{kind: history.Get, Name: name, Holder: "reader"} }
 
+// These functions have the same type as renew and release, so that an experiment can take any request.
+func getSame(g reply) request        { return get(g.to.Name) }
+func acquireSame(g reply) request    { return acquire("bob", g.to.Name, long) }
+func acquireAnother(g reply) request { return acquire(g.Holder, "mail", long) }
+
 func (q request) needsToken() bool { return q.kind == history.Renew || q.kind == history.Release }
 
 func (q request) ttl() time.Duration { return time.Duration(q.TTLMillis) * time.Millisecond }
@@ -238,11 +243,19 @@ func (t *trial) failUnusable(r reply) {
 			"Look for a deadlock: a mutex that is locked twice or never unlocked, a method that holds the table's mutex while it waits "+
 				"for Raft, or an Apply that waits for Raft or for a channel.")
 	case r.status == 0:
-		t.within(time.Second, func() bool { return false }) // If the node is crashing, this reports the crash.
+		t.idle(time.Second) // If the node is crashing, this reports the crash.
 		t.failWithOutput(r.node, fmt.Sprintf("%s closed the connection without a response. Go's HTTP server does that when a handler panics.", r.node), "")
 	}
 	t.retry = r.status == http.StatusGatewayTimeout // The solution's own timeout may have expired during a stall.
 	t.fail(ruleAPI, fmt.Sprintf("%s is the leader and can reach a majority, so it must accept or refuse the request, but it responded: %s.", r.node, r.outcome()), "")
+}
+
+// excuseTimeout accepts that a solution has given up on a request that the network delayed.
+func (t *trial) excuseTimeout(r reply) {
+	if r.status != http.StatusServiceUnavailable && r.status != http.StatusGatewayTimeout {
+		t.failUnusable(r)
+	}
+	t.excuse()
 }
 
 // do is like ask, and adds the request to the story.

@@ -170,6 +170,20 @@ func (t *trial) elect(n *node) {
 	t.notef(n, "is elected leader")
 }
 
+// handOver is like elect, while all nodes are connected and have a leader. That leader may append
+// entries at any time, so the third node receives no more of them, and can always vote for n.
+func (t *trial) handOver(n *node) {
+	old := t.leader
+	t.network.hold(func(m message) bool { return entries(m) && m.caller == old && m.callee != n })
+	last := t.stats(old).LastIndex
+	t.await(n.name+" has the leader's log", func() bool {
+		s := t.stats(n)
+		return max(s.LastIndex, s.Applied) >= last // LastIndex does not include a snapshot.
+	})
+	t.elect(n)
+	t.network.heal()
+}
+
 // campaign is like elect, but adds nothing to the story.
 func (t *trial) campaign(n *node) {
 	t.startElection(n)

@@ -10,7 +10,7 @@ import (
 // This file measures when a grant expires.
 //
 // A stall must never cause a failure. An expiry counts as early only if the response that shows it
-// arrived before the deadline, and as late only after a number of polls.
+// arrived before the deadline, and as late only after several polls that were sent after the limit.
 
 const (
 	short = 2 * time.Second // the TTL of most grants that are meant to expire
@@ -30,8 +30,8 @@ const (
 // expiry says when a grant must expire, and what the likely mistakes are if it does not.
 type expiry struct {
 	notBefore   time.Time
-	rule        int // the rule that an early expiry breaks
-	early, late string
+	rule        int    // the rule that an early expiry breaks
+	early, late string // the hints for an early and for a late expiry
 }
 
 // afterTTL returns the expiry of the grant that r has made or renewed.
@@ -42,9 +42,9 @@ func afterTTL(r reply, early, late string) expiry {
 // sighting is the result of watching a grant.
 type sighting struct {
 	grant    reply
-	last     reply // the last response about the lease
-	ended    bool  // whether that response shows that the grant has ended
-	lastHeld time.Time
+	last     reply     // the last response about the lease
+	ended    bool      // whether that response shows that the grant has ended
+	lastHeld time.Time // when the last get that showed the grant was sent
 }
 
 // watch polls a lease until the grant g has ended or is overdue. The TTL must have started by now.
@@ -57,15 +57,16 @@ func (t *trial) watch(g reply, look func() reply) sighting {
 		}
 		return s.last.isFree() || s.last.to.kind == history.Acquire
 	}
-	s.ended = t.before(time.Now().Add(g.to.ttl()+lateness), hasEnded) || t.within(grace, hasEnded)
+	s.ended = t.before(time.Now().Add(g.to.ttl()+lateness+grace), hasEnded) || t.within(3*pollInterval, hasEnded)
 	t.tell(s.last)
 	return s
 }
 
-// watchFrom is like watch, with gets that begin at the given time.
+// watchFrom is like watch, with gets. Until start it polls rarely, because each get may cost a write
+// on three nodes.
 func (t *trial) watchFrom(start time.Time, g reply) sighting {
 	return t.watch(g, func() reply {
-		t.sleepUntil(start)
+		t.sleepUntil(time.Now().Add(min(time.Until(start), time.Second/2)))
 		return t.ask(get(g.to.Name))
 	})
 }
@@ -75,11 +76,16 @@ func (t *trial) checkExpiry(s sighting, e expiry) {
 	if !s.ended {
 		t.failLate(s.grant, e.late)
 	}
-	if early := e.notBefore.Sub(s.last.received); early > rounding {
-		t.fail(e.rule, fmt.Sprintf("%s's grant expired at least %v too early.", s.grant.Holder, early.Round(rounding)), e.early)
-	}
+	t.checkNotEarly(s.grant, s.last, e)
 	if e.notBefore.Sub(s.lastHeld) > blindSpot {
 		t.inconclusive("the lease could not be read shortly before its deadline")
+	}
+}
+
+// checkNotEarly takes a response that shows that the grant g has ended.
+func (t *trial) checkNotEarly(g, ended reply, e expiry) {
+	if early := e.notBefore.Sub(ended.received); early > rounding {
+		t.fail(e.rule, fmt.Sprintf("%s's grant expired at least %v too early.", g.Holder, early.Round(rounding)), e.early)
 	}
 }
 
@@ -88,9 +94,18 @@ func (t *trial) failLate(g reply, hint string) {
 		g.Holder, g.to.Name, g.to.ttl()), hint)
 }
 
-// expectExpiry polls only near the deadline, because each get may cost a write on three nodes.
 func (t *trial) expectExpiry(g reply, e expiry) {
 	t.checkExpiry(t.watchFrom(e.notBefore.Add(-blindSpot), g), e)
+}
+
+// expectSilentExpiry sends nothing until the grant g is overdue, and then q, which must find the lease free.
+func (t *trial) expectSilentExpiry(g reply, q request, hint string) {
+	t.idle(g.to.ttl() + lateness + grace)
+	r := t.do(q)
+	wasGranted := q.kind == history.Acquire && r.ok()
+	if foundFree := wasGranted || r.isFree() || r.Code == "lease_lost"; !foundFree {
+		t.failLate(g, hint)
+	}
 }
 
 // awaitExpiry waits until the grant g has expired, and does not check whether that was too early.

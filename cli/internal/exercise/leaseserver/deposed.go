@@ -46,26 +46,22 @@ func unknownOutcome(build func(g reply) request) experiment {
 		// A solution may commit other entries before the command, such as a barrier.
 		for others := range uint64(4) {
 			r, state := t.deposeDuring(q, others)
-			switch q.kind {
-			case history.Acquire, history.Release:
-				if state.isFree() != (q.kind == history.Release) {
-					continue
-				}
-			default:
+			if q.kind == history.Get || q.kind == history.Renew {
 				// A get has no effect, and neither has a renew, because the election restarts the TTL.
-				if r.status == http.StatusTemporaryRedirect || r.status == http.StatusServiceUnavailable {
-					return
+				if outcomeOf(r) != history.Nothing {
+					t.expectUnknown(r)
 				}
+				return
 			}
-			t.expectUnknown(r)
-			return
+			wasFree := q.kind == history.Acquire
+			if tookEffect := state.isFree() != wasFree; tookEffect {
+				t.expectUnknown(r)
+				return
+			}
 		}
 		t.inconclusive("the new leader did not commit the old leader's entry")
 	}
 }
-
-func acquireAnother(g reply) request { return acquire(g.Holder, "mail", long) }
-func getSame(g reply) request        { return get(g.to.Name) }
 
 // expectUnknown checks a deposed leader's response to a request that the new leader has committed.
 func (t *trial) expectUnknown(r reply) {

@@ -74,11 +74,18 @@ var Exercise = exercise.Exercise{
 		{Name: "snapshot", About: "a snapshot can replace the log", Check: directed(restartFromSnapshot, restartWithoutLeases, installSnapshot)},
 		{
 			Name: "expiry", About: "a grant expires after its TTL, and not before",
-			Check: directed(plainExpiry, renewalPostponesExpiry, otherLeases, manyExpiries, unobservedExpiry, successfulRequests, refusedRequests),
+			Check: directed(
+				plainExpiry, renewalPostponesExpiry, otherLeases, manyExpiries,
+				unobservedExpiry(acquireSame), unobservedExpiry(renew), unobservedExpiry(release),
+				successfulRequests, refusedRequests,
+			),
 		},
 		{Name: "replay", About: "replaying the log gives the same leases", Check: directed(replayAfterExpiry)},
 		{Name: "race", About: "an expiry does not undo a renewal", Check: directed(renewalRacesExpiry, newGrantRacesExpiry, requestsBehindExpiry)},
-		{Name: "failover", About: "a new leader restarts every TTL", Check: directed(leaderCrashes, leaderReturns, expiryAfterRestore, expiryFails)},
+		{
+			Name: "failover", About: "a new leader restarts every TTL",
+			Check: directed(leaderCrashes, leaderReturns, expiryAfterRestore, expiryFails, silentFailover),
+		},
 		{
 			Name: "unknown", About: "a deposed leader admits that it does not know the outcome",
 			Check: directed(unknownOutcome(acquireAnother), unknownOutcome(release), unknownOutcome(renew), unknownOutcome(getSame)),

@@ -8,8 +8,10 @@ import (
 	"leasehold/torture/history"
 )
 
-// This file has the stage expiry. The first experiments have one lease each, so that a basic mistake
-// gets a simple story. The last two run several scripts side by side, each with a lease of its own.
+// This file has the stage expiry. The simplest experiments come first, so that a basic mistake gets a
+// simple story. refusedRequests and successfulRequests run several scripts side by side.
+
+const storedTTL = "A renew request contains no TTL, so the new timer must use the TTL that is stored with the grant."
 
 func plainExpiry(t *trial) {
 	t.begin()
@@ -44,10 +46,9 @@ func renewalPostponesExpiry(t *trial) {
 	t.sleepUntil(g.sent.Add(short * 6 / 10))
 	renewed := t.tell(t.renewInTime(g))
 	s := t.watchFrom(renewed.sent, g)
-	early := "A renew must restart the TTL. Either the timer of the acquire is still running, or the new timer is too short."
+	early := "A renew must restart the TTL. Either the timer of the acquire is still running, or you compute a deadline that is too early."
 	if g.deadline().Sub(s.last.received) > rounding {
-		early = "It ended even before the deadline of the acquire, so the renew shortened it. A renew request contains no TTL, " +
-			"so the new timer must use the TTL that is stored with the grant."
+		early = "It ended even before the deadline of the acquire, so the renew shortened it. " + storedTTL
 	}
 	t.checkExpiry(s, afterTTL(renewed, early, "A grant without a renewal does expire. So either the renew stops the timer without starting "+
 		"a new one, or Apply refuses your expire command after a renewal. Check that the command has every field that Apply compares."))
@@ -59,8 +60,8 @@ func otherLeases(t *trial) {
 		"which no other lease moves, and a later deadline must not keep the leader from noticing an earlier one."
 	t.begin()
 	kept := t.grant("alice", "backup", long)
-	t.sleepUntil(kept.sent.Add(short / 4)) // Let a solution that scans the table see the grant.
-	g := t.grant("alice", "jobs", short)
+	t.sleepUntil(kept.sent.Add(short / 4))                        // Let a solution that scans the table see the grant.
+	g := t.grant("alice", "jobs", short*time.Duration(t.attempt)) // See keepRefusing.
 	t.grant("alice", "mail", short/4)
 	t.notef("alice", "keeps acquiring, renewing and releasing %q", "reports")
 	var other reply
@@ -94,23 +95,30 @@ func (t *trial) expectExpiryDespite(g reply, e expiry, requests ...func() reply)
 	}
 }
 
-// manyExpiries lets up to 300 grants reach their deadlines at almost the same time.
+// manyExpiries lets up to 300 grants reach their deadlines at the same time. A slow cluster makes
+// fewer grants before that time.
 func manyExpiries(t *trial) {
-	const rounds, perRound = 30, 10
+	const rounds, minRounds, perRound = 30, 5, 10
 	t.begin()
 	var sample []reply // one grant of each round
-	for begun := time.Now(); len(sample) < rounds && (len(sample) < 3 || time.Since(begun) < short); {
+	deadline := time.Now().Add(3 * time.Second)
+	for round := range rounds {
+		ttl := max(time.Until(deadline), minTTL)
+		if ttl == minTTL && round >= minRounds {
+			break
+		}
 		grants := make([]reply, perRound)
 		var clients []experiment
 		for i := range grants {
-			name := fmt.Sprint("jobs-", len(sample)*perRound+i+1)
-			clients = append(clients, func(t *trial) { grants[i] = t.grant("alice", name, short/2) })
+			name := fmt.Sprint("jobs-", round*perRound+i+1)
+			clients = append(clients, func(t *trial) { grants[i] = t.grant("alice", name, ttl) })
 		}
 		t.sideBySide(clients...)
 		sample = append(sample, grants[perRound-1])
 	}
-	count, deadline := len(sample)*perRound, time.Now().Add(short/2)
-	t.notef("alice", "has acquired %d leases for %v each", count, short/2)
+	count := len(sample) * perRound
+	t.notef("alice", "has acquired %d leases whose TTLs end together", count)
+	deadline = time.Now().Add(sample[len(sample)-1].to.ttl())
 	t.sleepUntil(deadline)
 
 	var r reply
@@ -126,8 +134,8 @@ func manyExpiries(t *trial) {
 		return
 	}
 	// A solution may commit its expiries one after another, and a slow disk is not its fault. It
-	// therefore also gets the time that this cluster needs for two commits per grant.
-	for range 2 * count / perRound {
+	// therefore also gets the time that this cluster needs for one write per grant.
+	for range count / perRound {
 		for range perRound {
 			t.writeSpare()
 		}
@@ -135,30 +143,21 @@ func manyExpiries(t *trial) {
 			return
 		}
 	}
-	if !t.before(deadline.Add(lateness+grace), allFree) {
+	if !t.before(time.Now().Add(grace), allFree) {
 		t.tell(r)
 		t.failLate(sample[0], "A few grants expire on time, so the expiries pile up or get lost. In each pass, the leader must "+
 			"end every grant whose deadline has passed, without a pause between them.")
 	}
 }
 
-// unobservedExpiry makes each kind of request the first to reach a lease after its deadline. A solution
-// may expire a grant only when a request arrives, but every kind of request must then do that.
-func unobservedExpiry(t *trial) {
-	t.begin()
-	jobs, mail, backup := t.grant("alice", "jobs", minTTL), t.grant("alice", "mail", minTTL), t.grant("alice", "backup", minTTL)
-	reports := t.grant("alice", "reports", minTTL)
-	t.within(minTTL+lateness+grace, func() bool { return false })
-	const hint = "A grant does expire while a client keeps reading it. It must also expire if no request arrives."
-	switch {
-	case t.do(renew(jobs)).ok():
-		t.failLate(jobs, hint)
-	case t.do(release(mail)).ok():
-		t.failLate(mail, hint)
-	case !t.do(acquire("bob", "backup", long)).ok():
-		t.failLate(backup, hint)
-	case !t.do(get("reports")).isFree():
-		t.failLate(reports, hint)
+// unobservedExpiry returns an experiment that sends only one request, long after the deadline. A
+// solution may expire a grant only when a request arrives, but every kind of request must then do that.
+func unobservedExpiry(build func(g reply) request) experiment {
+	return func(t *trial) {
+		t.begin()
+		g := t.grant("alice", "jobs", minTTL)
+		t.expectSilentExpiry(g, build(g), "Either the leader looks for expired grants too rarely, or only certain requests make it look. "+
+			"A grant must also expire if no request arrives.")
 	}
 }
 
@@ -177,7 +176,8 @@ func keepRefusing(name string, kind history.Kind, ttl time.Duration) experiment 
 	return func(t *trial) {
 		m := model{name: name, earlier: t.grant("bob", name, long)}
 		t.release(m.earlier)
-		m.current = t.grant("alice", name, 2*short)
+		// A slow solution needs a longer TTL to handle all requests within it.
+		m.current = t.grant("alice", name, 2*short*time.Duration(t.attempt))
 		var requests []func() reply
 		for _, f := range m.refusals() {
 			if f.kind == kind {

@@ -40,7 +40,8 @@ func leaderCrashes(t *trial) {
 			t.sleepUntil(e.notBefore.Add(-short / 2))
 			renewed := t.do(renew(renewedAfter))
 			if !renewed.ok() {
-				t.checkExpiry(sighting{grant: renewedAfter, last: renewed, ended: true}, e)
+				t.checkNotEarly(renewedAfter, renewed, e)
+				t.inconclusive("a renew could not be sent in time")
 			}
 			const hint = "A renew must also restart the timer of a grant that the leader has inherited."
 			t.expectExpiry(renewedAfter, afterTTL(renewed, hint, hint))
@@ -54,11 +55,11 @@ func leaderReturns(t *trial) {
 	g := t.grant("alice", "jobs", short)
 	t.sleepUntil(g.sent.Add(short / 8)) // Let a solution that scans the table see the grant.
 	t.awaitReplication()
-	t.elect(n2)
+	t.handOver(n2)
 	t.sleepUntil(g.sent.Add(short * 6 / 10))
 	t.awaitReplication()
 	notBefore := time.Now().Add(short)
-	t.elect(n1)
+	t.handOver(n1)
 	t.beforeDeadline(g)
 	t.expectExpiry(g, expiry{
 		notBefore, ruleFailover,
@@ -81,13 +82,14 @@ func expiryAfterRestore(t *trial) {
 	t.writeSpare()
 	t.expectExpiry(old, expiry{
 		notBefore, ruleFailover,
-		"A new leader must give each grant its own full TTL, also if the grant comes from Restore.",
+		"A new leader must give each grant its own TTL, not a constant. If yours does, check that the snapshot keeps the exact TTL, " +
+			"and which deadline a grant from Restore gets.",
 		"Shorter grants do expire after a failover. Either the leader starts no timers for the leases that come from Restore, " +
 			"or it gives the grants that it inherits more than one TTL.",
 	})
 	g := t.grant("bob", "jobs", long)
 	t.awaitReplication()
-	t.elect(n2)
+	t.handOver(n2)
 	t.writeSpareWithAnyToken()
 	t.expectHeld(g, ruleDeterministic, "n1 and n2 applied the same entries with different results. Only n1 started from a snapshot, so "+
 		"the snapshot omits a field on which the expire command depends, such as the index or the number of the last renewal.")
@@ -109,7 +111,7 @@ func expiryFails(t *trial) {
 	t.awaitReplication()
 	t.notef(n1, "is reachable again, and discards the entries that it could not commit")
 	notBefore := time.Now().Add(short)
-	t.elect(n1)
+	t.handOver(n1)
 	if time.Since(elected) > short-rounding {
 		t.inconclusive("a grant reached its deadline before the experiment was ready")
 	}
@@ -119,4 +121,13 @@ func expiryFails(t *trial) {
 		"n1's first attempt to expire the grant failed. Look for a goroutine that ends or blocks when a proposal fails, " +
 			"and for a mark such as \"expiry in progress\" that is never cleared.",
 	})
+}
+
+// silentFailover sends no request to the new leader until the grant is overdue.
+func silentFailover(t *trial) {
+	_, n2, _ := t.begin()
+	g := t.grant("alice", "jobs", short)
+	t.handOver(n2)
+	t.beforeDeadline(g)
+	t.expectSilentExpiry(g, acquireSame(g), "A new leader must start the TTLs when it is elected, not when the first request arrives.")
 }

@@ -9,19 +9,23 @@ import "time"
 func grantLasts(t *trial) {
 	t.begin()
 	g := t.grant("alice", "jobs", long)
-	t.sleepUntil(g.received.Add(1500 * time.Millisecond))
-	if t.do(get("jobs")).isFree() && t.do(acquire("bob", "jobs", long)).ok() {
-		t.fail(ruleNeverEarly, "alice's grant has disappeared long before the end of its TTL.",
-			"Either Apply does not store the grant, or expireLeases ends it immediately. Check that every grant gets a deadline, "+
-				"and how you compare that deadline with the time.")
+	expectToLast := func(hint string) {
+		t.idle(time.Second)
+		if t.do(get("jobs")).isFree() && t.do(acquire("bob", "jobs", long)).ok() {
+			t.fail(ruleNeverEarly, "alice's grant has disappeared long before the end of its TTL.", hint)
+		}
 	}
+	expectToLast("Either Apply does not store the grant, or expireLeases ends it immediately. Check that every grant gets a deadline, " +
+		"and how you compare that deadline with the time.")
+	t.do(renew(g))
+	expectToLast(storedTTL)
 }
 
 // everyState takes a lease through each state that it can reach without an expiry.
 func everyState(t *trial) {
 	t.begin()
 	m := &model{name: "jobs"}
-	for _, q := range []request{acquire("alice", "jobs/a", maxTTL), acquire("bob", "Jobs", long+time.Millisecond)} {
+	for _, q := range []request{acquire("alice", "jobs/a", maxTTL), acquire("bob", "Jobs", 3*long)} {
 		g := t.grant(q.Holder, q.Name, q.ttl())
 		t.expectHeld(g, ruleAPI, "A get must return the holder, the token and the full TTL of the current grant.")
 		m.others = append(m.others, g)
@@ -115,7 +119,7 @@ func independentRequests(t *trial) {
 	for _, p := range pending {
 		r := t.receive(p)
 		if replies = append(replies, r); !r.isDecision() {
-			t.excuse() // The solution's own timeout has expired.
+			t.excuseTimeout(r)
 			return
 		}
 		if !r.ok() || r.Holder != r.to.Holder {

@@ -32,7 +32,7 @@ func (m model) refusals() (all []refusal) {
 		if m.current.ok() {
 			// The TTL differs from the grant's TTL, so that a get shows if it was stored.
 			all = append(all, refusal{
-				acquire(holder, m.name, long/2), "held", ruleOneHolder,
+				acquire(holder, m.name, 5*long), "held", ruleOneHolder,
 				"An acquire of a lease that is held must fail with errHeld, even for the same holder. Two processes may use the same name.",
 			})
 		}

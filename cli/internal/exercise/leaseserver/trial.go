@@ -37,6 +37,7 @@ type trial struct {
 	ctx     context.Context
 	job     *exercise.Job
 	timeout time.Duration // the nodes' election timeout
+	attempt int           // 1 for the first trial of an experiment
 	client  *http.Client
 	tasks   *sync.WaitGroup // goroutines that end with ctx
 	story   *story.Story
@@ -82,7 +83,7 @@ func directed(experiments ...experiment) func(context.Context, *exercise.Job) er
 // run repeats the experiment until a trial has a clear outcome.
 func (e experiment) run(ctx context.Context, job *exercise.Job, timeout time.Duration) error {
 	for attempt := 1; ; attempt++ {
-		t := e.runOnce(ctx, job, timeout)
+		t := e.runOnce(ctx, job, timeout, attempt)
 		if !t.retry || attempt == maxAttempts || ctx.Err() != nil {
 			return t.err
 		}
@@ -92,9 +93,10 @@ func (e experiment) run(ctx context.Context, job *exercise.Job, timeout time.Dur
 	}
 }
 
-func (e experiment) runOnce(ctx context.Context, job *exercise.Job, timeout time.Duration) *trial {
+func (e experiment) runOnce(ctx context.Context, job *exercise.Job, timeout time.Duration, attempt int) *trial {
 	ctx, cancel := context.WithCancel(ctx)
 	t := &trial{ctx: ctx, job: job, timeout: timeout, client: newClient(), story: story.New(), period: job.Machine.Begin()}
+	t.attempt = attempt
 	t.tasks = new(sync.WaitGroup)
 	t.tokenAdvice = "Tokens must increase across all leases, and must not start again when a lease is released. " +
 		"Look for a number in the log entry that already has this property."
@@ -218,6 +220,11 @@ func (t *trial) within(d time.Duration, condition func() bool) bool {
 		t.sleepUntil(time.Now().Add(pollInterval))
 	}
 	return false
+}
+
+// idle waits without sending a request, and fails if a node exits meanwhile.
+func (t *trial) idle(d time.Duration) {
+	t.within(d, func() bool { return false })
 }
 
 // before reports whether the condition becomes true before the deadline. Unlike within, it reads the
