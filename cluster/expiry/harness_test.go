@@ -55,15 +55,20 @@ const harnessTerm = 3
 // newHarness starts a keeper that runs until the test ends. Call it inside a synctest bubble.
 func newHarness(t testing.TB) *harness {
 	b := &harness{t: t, logf: t.Logf, begun: time.Now(), next: lease.Entry{Index: 100, Term: harnessTerm}}
+	b.lead(New(nil, b.propose, nil))
+	return b
+}
+
+// lead begins a leadership with a new keeper. The previous keeper must have been stopped.
+func (b *harness) lead(k *Keeper) {
 	ctx, cancel := context.WithCancel(context.Background())
-	b.keeper = New(nil, b.propose, nil)
+	b.keeper = k
 	var running sync.WaitGroup
 	b.stop = func() { cancel(); running.Wait(); b.proposing.Wait() }
-	t.Cleanup(b.stop)
-	b.keeper.Begin(harnessTerm, b.table.Snapshot())
+	b.t.Cleanup(b.stop)
+	b.keeper.Begin(b.next.Term, b.table.Snapshot())
 	running.Go(func() { b.keeper.RunClock(ctx) })
 	running.Go(func() { b.keeper.Run(ctx) })
-	return b
 }
 
 func (b *harness) propose(c lease.Command, done func(bool)) {
@@ -103,6 +108,16 @@ func (b *harness) apply(c lease.Command) lease.Result {
 func (b *harness) logEntry(c lease.Command, r lease.Result) {
 	const lastLogged = 200 // some tests apply many thousands of entries
 	if r.Entry.Index > lastLogged {
+		return
+	}
+	if len(r.Each) > 0 {
+		for _, item := range r.Each {
+			b.logEntry(c, item)
+		}
+		return
+	}
+	if lead, ok := c.(lease.Lead); ok {
+		b.logf("entry %d at %v: %s becomes the leader", r.Entry.Index, time.Since(b.begun), lead.Node)
 		return
 	}
 	outcome := string(r.Lease.State())
@@ -146,16 +161,45 @@ func (b *harness) proposals(name string) []time.Time {
 // wantExpireAt fails the test unless exactly one Expire for the name was proposed, at the given time.
 func (b *harness) wantExpireAt(name string, want time.Time) {
 	b.t.Helper()
-	got := b.proposals(name)
+	b.wantOnceAt("the expiry of "+name, b.proposals(name), want)
+}
+
+// wantTimerToEndAt is like wantExpireAt for the TTL or lock delay of l. It ignores an Expire for an
+// outdated timer, which the table refuses, so that a missed renewal is not reported as an early expiry.
+func (b *harness) wantTimerToEndAt(l *lease.Lease, want time.Time) {
+	b.t.Helper()
+	synctest.Wait()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var got []time.Time
+	if l.Grant == nil {
+		for _, p := range b.others {
+			if c, ok := p.Command.(lease.Reopen); ok && c.Name == l.Name {
+				got = append(got, p.at)
+			}
+		}
+		b.wantOnceAt("the end of the lock delay of "+l.Name, got, want)
+		return
+	}
+	for _, p := range b.proposed {
+		if p.Name == l.Name && p.Renewal == l.Grant.Renewal {
+			got = append(got, p.at)
+		}
+	}
+	b.wantOnceAt(fmt.Sprintf("the expiry of %s for the timer of entry %d", l.Name, l.Grant.Renewal), got, want)
+}
+
+func (b *harness) wantOnceAt(what string, got []time.Time, want time.Time) {
+	b.t.Helper()
 	switch due := want.Sub(b.begun); {
 	case len(got) == 0:
-		b.t.Errorf("the expiry of %s was due at %v, but was never proposed", name, due)
+		b.t.Errorf("%s was due at %v, but was never proposed", what, due)
 	case got[0].Before(want):
-		b.t.Errorf("the expiry of %s was due at %v, but was proposed %v early", name, due, want.Sub(got[0]))
+		b.t.Errorf("%s was due at %v, but was proposed %v early", what, due, want.Sub(got[0]))
 	case got[0].After(want):
-		b.t.Errorf("the expiry of %s was due at %v, but was proposed %v late", name, due, got[0].Sub(want))
+		b.t.Errorf("%s was due at %v, but was proposed %v late", what, due, got[0].Sub(want))
 	case len(got) > 1:
-		b.t.Errorf("the expiry of %s was proposed %d times, want once", name, len(got))
+		b.t.Errorf("%s was proposed %d times, want once", what, len(got))
 	}
 }
 

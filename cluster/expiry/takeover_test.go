@@ -37,6 +37,39 @@ func TestKeeper_Begin_RestartsTTLAndLockDelay(t *testing.T) {
 	})
 }
 
+// An inherited timer ends exactly one full duration after Begin, however much of it had passed.
+func TestKeeper_Begin_RestartsTimersExactly(t *testing.T) {
+	const full = time.Second
+	for _, passed := range []time.Duration{full / 2, time.Millisecond, full - time.Millisecond} {
+		t.Run(passed.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newHarness(t)
+				b.acquire("granted", full)
+				if err := b.renew("renewed", b.acquire("renewed", time.Hour), full); err != nil {
+					t.Fatal(err)
+				}
+				b.apply(lease.Acquire{Name: "revoked", Holder: "h", RequestID: "r", TTL: time.Hour, LockDelay: full})
+				b.apply(lease.Revoke{Name: "revoked", Token: b.next.Index, Reason: "test"})
+				b.stop()
+
+				next := New(nil, b.propose, nil)
+				time.Sleep(passed)
+				b.next.At += passed.Milliseconds()
+				b.next.Term++
+				b.apply(lease.Lead{Node: "n2"})
+				inherited, due := b.table.Snapshot(), time.Now().Add(full)
+				b.lead(next)
+				time.Sleep(clockTick) // the timers count from Begin, not from Arm
+				next.Arm(t.Context())
+				time.Sleep(10 * full)
+				for l := range inherited.All() {
+					b.wantTimerToEndAt(l, due)
+				}
+			})
+		})
+	}
+}
+
 // A new leader may inherit very many leases, so it serves requests before Arm has set all their
 // deadlines. An operation on a lease must see the correct deadline even if Arm has not reached it.
 func TestKeeper_Begin_ServesBeforeAllIsArmed(t *testing.T) {
