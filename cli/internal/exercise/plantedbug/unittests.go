@@ -23,7 +23,7 @@ func checkUnitTests(ctx context.Context, job *exercise.Job) error {
 			return err
 		}
 		// The tests with the clearest failures run first.
-		const simple, model = "TestScripts|TestKeeper_Renew_|TestKeeper_Begin_Restarts", "TestTable_AgreesWithModel$"
+		const simple, model = "TestScripts|TestKeeper_Renew(Many)?_|TestKeeper_Begin_Restarts", "TestTable_AgreesWithModel$"
 		for _, selection := range []string{"-test.run=" + simple, "-test.run=" + model, "-test.skip=" + simple + "|" + model} {
 			output, passed, err := runTests(ctx, filepath.Join(job.Root, pkg), binary, "-test.short", "-test.failfast", selection)
 			if err != nil {
@@ -55,6 +55,7 @@ var symptoms = []struct {
 	{ruleFencing, `your table: +ok.*\n.*refused: token is stale|wrote to .* after token`},
 	{ruleEndedToken, `your table: +ok.*\n.*(lease is lost|another holder|not live|already)`},
 	{ruleQueue, `not first in the queue|ahead of the waiters|^TestTable_Queue_`},
+	{ruleNeverLate, `(?s)^TestKeeper_Begin.*(proposed \S+ late|never proposed)`},
 	{ruleTakeover, `^TestKeeper_Begin`},
 	{ruleNeverEarly, `proposed \S+ early|before the deadline`},
 	{ruleNeverLate, `proposed \S+ late|never (ended|proposed)`},

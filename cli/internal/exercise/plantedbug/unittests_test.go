@@ -36,3 +36,16 @@ func TestExplainFailedTest_NamesTheRule(t *testing.T) {
 		}
 	}
 }
+
+func TestExplainFailedTest_BlamesTheTakeoverOnlyForShortTimers(t *testing.T) {
+	for message, want := range map[string]int{
+		"was proposed 5ms early": ruleTakeover,
+		"was proposed 5ms late":  ruleNeverLate,
+		"was never proposed":     ruleNeverLate,
+	} {
+		output := "--- FAIL: TestKeeper_Begin_RestartsTimersExactly (0s)\n the expiry of a " + message + "\n"
+		if f := explainFailedTest("cluster/expiry", []byte(output)); f.Rule != want {
+			t.Errorf("%q: got rule %d, want %d", message, f.Rule, want)
+		}
+	}
+}
