@@ -25,37 +25,101 @@ import (
 // connects while the listener closes gets an error, and continues.
 const (
 	silence   = 150 * time.Millisecond // after which a request counts as waiting for a lock
+	poll      = 10 * time.Millisecond  // between two checks of a request
 	maxPoints = 20                     // of one request
 )
 
 func (t *trial) pauseFile() string { return t.dir + ".pause" }
 
-// pauseAt sends a write, and calls meanwhile while the write is paused at the point with the given
-// number. If the write has fewer points, as in a store without the Disk, paused is false.
-func (t *trial) pauseAt(point int, w write, meanwhile func(points net.Listener)) (c *call, paused bool) {
+// point selects a pause point of a request.
+type point struct {
+	number int    // counted from 0
+	prefix string // only the points whose line begins with the prefix are counted
+}
+
+const beforeLoad, beforeSave = "before it loads", "before it saves"
+
+// counts reports whether the point with the given line is counted. The point before a load never is,
+// to save time: after the load, the request holds the same locks and has changed nothing.
+func (p point) counts(where string) bool {
+	return strings.HasPrefix(where, p.prefix) && !strings.HasPrefix(where, beforeLoad)
+}
+
+// enablePoints makes the store wait at every pause point, until disable is called.
+func (t *trial) enablePoints() (points net.Listener, disable func()) {
 	points, err := process.Listen()
 	if err != nil {
 		t.stop(err)
 	}
-	defer points.Close()
 	if err := os.WriteFile(t.pauseFile(), []byte(points.Addr().String()), 0o600); err != nil {
+		points.Close()
 		t.stop(err)
 	}
-	defer os.Remove(t.pauseFile())
+	return points, func() {
+		os.Remove(t.pauseFile())
+		points.Close()
+	}
+}
 
-	c = t.send(w.request())
-	conn, where := nextPoint(points, c, patience)
-	for ; point > 0 && conn != nil; point-- {
+// pauseAt sends a request, and calls meanwhile while the request is paused at a point. If the request
+// has fewer points, as in a store without the Disk, paused is false.
+func (t *trial) pauseAt(p point, op operation, meanwhile func(points net.Listener)) (c *call, paused bool) {
+	points, disable := t.enablePoints()
+	defer disable()
+	c = t.send(op.request())
+	for range maxPoints {
+		conn, where := nextPoint(points, c, patience)
+		if conn == nil {
+			break
+		}
+		if p.counts(where) {
+			p.number--
+		}
+		if p.number < 0 {
+			defer conn.Close()
+			t.note("%s, and the request is paused %s", op, where)
+			meanwhile(points)
+			return c, true
+		}
 		conn.Close()
-		conn, where = nextPoint(points, c, patience)
 	}
-	if conn == nil {
-		return c, false
+	return c, false
+}
+
+// killAfterResponse sends a write, and kills the store once it has responded. It delays every save,
+// so a save that the response does not wait for never happens.
+func (t *trial) killAfterResponse(w write) *call {
+	points, disable := t.enablePoints()
+	defer disable()
+	c := t.send(w.request())
+	for range maxPoints {
+		conn, where := nextPoint(points, c, patience)
+		if conn == nil {
+			break
+		}
+		if strings.HasPrefix(where, beforeSave) {
+			for range silence / poll {
+				time.Sleep(poll)
+			}
+		}
+		if c.finished() {
+			defer conn.Close()
+			break
+		}
+		conn.Close()
 	}
-	defer conn.Close()
-	t.note("%s, and the request is paused %s", w, where)
-	meanwhile(points)
-	return c, true
+	if c.finished() && c.err == nil {
+		t.store.Kill()
+	}
+	return c
+}
+
+// sendMeanwhile sends a request while another is paused, and lets it get as far as it can.
+func (t *trial) sendMeanwhile(points net.Listener, op operation) *call {
+	t.note("meanwhile, %s", op)
+	c := t.send(op.request())
+	runUntilBlocked(points, c)
+	return c
 }
 
 // runUntilBlocked lets a request pass its points until it has finished or stays silent.
@@ -76,7 +140,6 @@ func runUntilBlocked(points net.Listener, c *call) {
 // nextPoint waits until the store reaches a point. It returns nil if the request finishes or the time
 // passes first. It counts polls, so that a stall does not use up that time.
 func nextPoint(points net.Listener, c *call, wait time.Duration) (conn net.Conn, where string) {
-	const poll = 10 * time.Millisecond
 	for ; wait > 0 && !c.finished(); wait -= poll {
 		_ = points.(*net.TCPListener).SetDeadline(time.Now().Add(poll))
 		if conn, err := points.Accept(); err == nil {

@@ -1,12 +1,10 @@
 package fencedstore
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"runtime"
-	"strings"
 	"time"
 )
 
@@ -14,21 +12,29 @@ const twoSteps = "Alice's token was still valid when the store checked it, " +
 	"but bob's write came between that check and her write. The store checks the token and writes in two separate steps. "
 
 func concurrent(t *trial) {
+	begun := time.Now()
 	pausedInRequest(t)
 	alice := write{holder: "alice", token: 4, value: "pages 1 to 2"}
 	bob := write{holder: "bob", token: 7, value: "pages 1 to 9"}
 	// A store may take a shortcut for a new file, or for the token that it has accepted last.
-	pausedAtDisk(t, overlap{file: "draft", writes: []write{alice, bob}})
-	pausedAtDisk(t, overlap{file: "notes", highest: alice.token, writes: []write{alice, bob}})
-	pausedAtDisk(t, overlap{file: "memo", highest: 2, writes: []write{bob, alice}})
+	for _, highest := range []uint64{0, alice.token} {
+		pausedAtDisk(t, overlap{highest, []write{alice, bob}})
+		pausedAtDisk(t, overlap{highest, []write{bob, alice}})
+	}
 	// The first write keeps the lock busy, so that the other two get as far as they can without it.
-	pausedAtDisk(t, overlap{file: "plan", highest: 2, writes: []write{alice, bob, alice}})
-	pausedAtDisk(t, overlap{file: "list", highest: 2, writes: []write{alice, alice, bob}})
+	pausedAtDisk(t, overlap{highest: 2, writes: []write{alice, bob, alice}})
+	pausedAtDisk(t, overlap{highest: 2, writes: []write{alice, alice, bob}})
+
+	readDuringWrite(t, staleWrite)
+	readDuringWrite(t, createWrite)
+	writeDuringRead(t, t.newFile)
+	writeDuringRead(t, func() *file { return t.newFileAt(alice.token) })
 
 	// A gap without a call of the Disk cannot be held open, so the check also tries many different timings.
+	// A store without pause points has used little time so far, and gets the most rounds.
 	random := rand.New(rand.NewPCG(t.job.Seed, 0))
-	const fewest, most = 100, 600
-	for round, begun := 0, time.Now(); round < fewest || round < most && time.Since(begun) < 4*time.Second; round++ {
+	const fewest, most = 40, 600
+	for round := 0; round < fewest || round < most && time.Since(begun) < 4*time.Second; round++ {
 		token := uint64(100 + 10*round)
 		alice, bob := write{"alice", report, token, longValue(token)}, write{"bob", report, token + 3, "bob's page"}
 		if round%2 == 1 {
@@ -64,29 +70,24 @@ func pausedInRequest(t *trial) {
 
 // overlap describes writes to one file, of which the first is paused while the others arrive.
 type overlap struct {
-	file    string // the prefix of the file's name
 	highest uint64 // the token of an earlier write, or 0 if the file is new
 	writes  []write
 }
 
 // pausedAtDisk plays an overlap once for each pause point of its first write.
 func pausedAtDisk(t *trial, o overlap) {
-	for point := range maxPoints {
-		t.forget()
-		file := fmt.Sprintf("%s-%d", o.file, point+1)
+	for n := range maxPoints {
+		f := t.newFile()
 		if o.highest != 0 {
-			t.mustAccept(write{"alice", file, o.highest, "page 1"}, firstWrite)
+			t.mustAccept(write{"alice", f.name, o.highest, "page 1"}, firstWrite)
 		}
 		for i := range o.writes {
-			o.writes[i].file = file
+			o.writes[i].file = f.name
 		}
 		var others []*call
-		first, paused := t.pauseAt(point, o.writes[0], func(points net.Listener) {
+		first, paused := t.pauseAt(point{number: n}, o.writes[0], func(points net.Listener) {
 			for _, w := range o.writes[1:] {
-				t.note("meanwhile, %s", w)
-				c := t.send(w.request())
-				runUntilBlocked(points, c)
-				others = append(others, c)
+				others = append(others, t.sendMeanwhile(points, w))
 			}
 			t.note("the paused request continues, and the responses are:")
 		})
@@ -139,7 +140,7 @@ func (t *trial) awaitOverlap(writes []write, calls []*call) {
 // bobMustWin checks the file after two concurrent writes. In either order, bob's value must remain.
 func (t *trial) bobMustWin(alice, bob write, toBob response, hint string) {
 	if !toBob.accepted() {
-		t.fail(ruleAccept, "The store rejected bob's write, although no higher token exists.", "Concurrent requests probably share a variable without a lock.")
+		t.fail(ruleAccept, "The store rejected bob's write, although no higher token exists.", "Concurrent requests probably share a variable without a lock, or the store rejects a write instead of waiting for the lock.")
 	}
 	switch r := t.read(bob.file); {
 	case r.status == http.StatusOK && r.body == bob.value:
@@ -148,75 +149,4 @@ func (t *trial) bobMustWin(alice, bob write, toBob response, hint string) {
 	default:
 		t.fail(ruleAtomic, "The file contains neither alice's value nor bob's, so the two writes were mixed.", "Hold one lock while you check the token and write the file.")
 	}
-}
-
-const halfWritten = "The crash has probably left a file half written. Write to a temporary file and then rename it, as the skeleton's Disk does."
-
-func crash(t *trial) {
-	random := rand.New(rand.NewPCG(t.job.Seed, 0))
-	token := uint64(10)
-	morePoints := true
-	for round := range 40 {
-		t.forget()
-		next := func() write { token += 2; return write{"bob", report, token, longValue(token)} }
-		acknowledged, begun := next(), time.Now()
-		t.mustAccept(acknowledged, "The store rejected the highest token so far. A crash has probably damaged the saved token.")
-		took := time.Since(begun)
-
-		// Each write has a higher token. The first rounds crash at each pause point in turn, and the
-		// others at a random moment of the next two writes.
-		var interrupted write
-		if morePoints && round < maxPoints {
-			w := next()
-			c, paused := t.pauseAt(round, w, func(net.Listener) { t.store.Kill() })
-			if paused {
-				interrupted = w
-			} else if t.awaitWrite(c, w).accepted() {
-				acknowledged = w
-			}
-			morePoints = paused
-		}
-		timeout := time.After(time.Duration(random.Int64N(2*int64(took) + 1)))
-		for interrupted.token == 0 {
-			w := next()
-			c := t.send(w.request())
-			select {
-			case <-c.done:
-				if t.awaitWrite(c, w).accepted() {
-					acknowledged = w
-				}
-			case <-timeout:
-				interrupted = w
-			}
-		}
-		t.forget()
-		t.note("%s → 204 accepted", acknowledged)
-		t.note("bob gets the lease again, and writes %s with token %d", quote(interrupted.value), interrupted.token)
-		t.crashed = true
-		t.restart("during that write, the store is killed with kill -9, and started again")
-
-		current := acknowledged
-		switch r := t.read(report); {
-		case r.status == http.StatusOK && r.body == interrupted.value:
-			current = interrupted
-		case r.status == http.StatusOK && r.body == acknowledged.value:
-		case r.status == http.StatusOK && isLongValue(r.body):
-			t.fail(ruleDurable, "The store has lost a write that it had acknowledged.", "It responds before the value is on the disk.")
-		default:
-			t.fail(ruleDurable, "The file has neither the old value nor the new one.", halfWritten)
-		}
-		t.mustReject(write{"alice", report, current.token - 1, "an old page"}, ruleDurable,
-			"After the crash, the store has bob's value but not the token that wrote it, so alice could overwrite it with a lower token. "+
-				"The store saves the value before the token, and the crash came between the two. Save the token first, or save both in one file.")
-	}
-}
-
-// longValue returns a value that takes some time to write.
-func longValue(token uint64) string {
-	return fmt.Sprintf("%-200000send", fmt.Sprintf("version %d", token))
-}
-
-// isLongValue reports whether a value is a complete result of longValue.
-func isLongValue(value string) bool {
-	return len(value) == len(longValue(0)) && strings.HasSuffix(value, "end")
 }

@@ -11,6 +11,19 @@ import (
 	"strings"
 )
 
+// operation is a read or a write. Its String method describes it in a story.
+type operation interface {
+	fmt.Stringer
+	request() string
+}
+
+// read is a read by any client.
+type read struct{ file string }
+
+func (r read) String() string { return fmt.Sprintf("a client reads %q", r.file) }
+
+func (r read) request() string { return getRequest(r.file) }
+
 // write is a write of a holder.
 type write struct {
 	holder, file string

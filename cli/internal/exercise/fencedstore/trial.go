@@ -26,6 +26,7 @@ type trial struct {
 	address, dir string
 	store        *process.Process
 	story        []string
+	files        int  // number of files that newFile has named
 	crashed      bool // the store was killed in the middle of a write
 	err          error
 }
@@ -173,21 +174,26 @@ func (t *trial) write(w write) response {
 }
 
 func (t *trial) read(file string) response {
-	what := fmt.Sprintf("a client reads %q", file)
-	r := t.await(t.send(getRequest(file)), what)
-	t.note("%s → %s", what, r)
+	get := read{file}
+	r := t.await(t.send(get.request()), get.String())
+	t.note("%s → %s", get, r)
 	return r
 }
 
+const (
+	wronglyRejected = "The store rejected the last write, but must accept it."
+	wronglyAccepted = "The store accepted the last write, but must reject it."
+)
+
 func (t *trial) mustAccept(w write, hint string) {
 	if !t.write(w).accepted() {
-		t.fail(ruleAccept, "The store rejected the last write, but must accept it.", hint)
+		t.fail(ruleAccept, wronglyRejected, hint)
 	}
 }
 
 func (t *trial) mustReject(w write, rule int, hint string) {
 	if t.write(w).accepted() {
-		t.fail(rule, "The store accepted the last write, but must reject it.", hint)
+		t.fail(rule, wronglyAccepted, hint)
 	}
 }
 
@@ -195,4 +201,18 @@ func (t *trial) mustRead(file, want string, rule int, hint string) {
 	if r := t.read(file); r.status != http.StatusOK || r.body != want {
 		t.fail(rule, fmt.Sprintf("The last read must return %s.", quote(want)), hint)
 	}
+}
+
+// finishWrite waits for a write whose outcome no concurrent request can change, and records it.
+func (t *trial) finishWrite(c *call, f *file, w write) {
+	r := t.awaitWrite(c, w)
+	t.note("%s's write of %s with token %d finishes → %s", w.holder, quote(w.value), w.token, r)
+	const hint = "The outcome of a write must depend only on the tokens of its file, even if the disk is slow or another request is in progress."
+	switch stale := w.token < f.highest; {
+	case stale && r.accepted():
+		t.fail(ruleReject, wronglyAccepted, hint)
+	case !stale && !r.accepted():
+		t.fail(ruleAccept, wronglyRejected, hint)
+	}
+	f.record(w)
 }
