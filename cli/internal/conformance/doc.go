@@ -20,7 +20,8 @@
 // the machine stalled, or if the trial itself has missed the moment at which a mistake shows.
 //
 // A failure has a message for the client's author. The checker of the lease client exercise writes
-// its own explanation instead, from the [Violation] and the [Evidence].
+// its own explanation instead, from the [Violation] and the [Evidence]. It also runs the stricter
+// scenarios in tables.go.
 //
 // Start at scenarios.go, which lists the scenarios, and read one of them in holding.go.
 package conformance

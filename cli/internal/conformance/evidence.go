@@ -6,8 +6,8 @@ import (
 	"leasehold/cli/internal/story"
 )
 
-// Violation classifies a failure of the levels 1 and 2. It is empty for any other failure, such as
-// a driver that does not follow the protocol.
+// Violation classifies a failure of the levels 1 and 2, or of [Tables]. It is empty for any other
+// failure, such as a driver that does not follow the protocol.
 type Violation string
 
 // These violations prove a mistake, however slow the machine was.
@@ -20,6 +20,8 @@ const (
 	NotUncertain    Violation = "a lease was not uncertain after half of its TTL"
 	Revived         Violation = "a lost lease counted as held again"
 	FalseGrant      Violation = "a forged grant was believed"
+	FalseSuccess    Violation = "a failed attempt counted as a success"
+	EarlyUncertain  Violation = "a lease was uncertain in the first half of its TTL"
 	BadRequestID    Violation = "a request ID was missing, or changed in a retry"
 	ReusedRequestID Violation = "a request ID was used again after a restart"
 	ExtraLoss       Violation = "a loss was reported twice, or after a release"
@@ -40,8 +42,10 @@ const (
 	StaysUncertain Violation = "a lease did not become held again"
 	SilentLoss     Violation = "a loss was not reported in time"
 	NoReason       Violation = "a loss was reported without the server's reason"
-	RetriedRefusal Violation = "a refused acquire was retried"
+	RetriedRefusal Violation = "a refused call was retried"
 	LateRetry      Violation = "an acquire was retried after its call had failed"
+	LateReturn     Violation = "a call lasted longer than the client's timeout"
+	LateRenewal    Violation = "a lease was renewed after its release"
 	BlocksRival    Violation = "a lease did not expire"
 	StateBlocks    Violation = "reading the state waited for a renewal"
 )
@@ -50,7 +54,8 @@ const (
 // failure without a class.
 func (v Violation) MayBeStall() bool {
 	switch v {
-	case Crashed, WrongTTL, Expired, TwoHolders, NoMargin, NotUncertain, Revived, FalseGrant, BadRequestID, ReusedRequestID, ExtraLoss:
+	case Crashed, WrongTTL, Expired, TwoHolders, NoMargin, NotUncertain, Revived, FalseGrant, FalseSuccess, EarlyUncertain,
+		BadRequestID, ReusedRequestID, ExtraLoss:
 		return false
 	}
 	return true
@@ -97,7 +102,13 @@ type Attempt struct {
 	Delay    time.Duration // by which the network delayed the response
 	Lost     bool          // the network discarded the request, or the response if Status is not 0
 	Broken   bool          // the network then closed the connection
-	Forgery  *string       // the body of a 200 that the network sent in place of the node
+	Forgery  Forgery       // zero unless the network responded in place of the node
+}
+
+// Forgery is a response that did not come from a node.
+type Forgery struct {
+	Status int
+	Body   string
 }
 
 // Incident is something that the suite or the cluster did.
@@ -105,8 +116,8 @@ type Incident struct {
 	At    time.Duration
 	Kind  IncidentKind
 	Node  string // for the kinds that concern a node
-	Lease string // for Revoked and RivalGranted
-	Token uint64 // likewise
+	Lease string // for Revoked, RivalGranted and PortsClosed
+	Token uint64 // for Revoked and RivalGranted
 }
 
 // IncidentKind says what happened in an [Incident].
@@ -125,6 +136,7 @@ const (
 	Revoked
 	RivalGranted
 	InputClosed
+	PortsClosed
 )
 
 // record adds an incident to the evidence. Only the trial's goroutine calls it.
@@ -157,9 +169,10 @@ func (d *driver) collect(e *Evidence) {
 			Sent: r.at.Sub(begun), Ended: r.ended,
 			Op: r.op, Lease: r.name, Node: r.node.ID, RequestID: r.requestID, Body: story.OneLine(string(r.body)),
 			Status: r.status, Answered: r.answered, Delay: r.fate.delay, Lost: r.fate.swallow || r.fate.drop, Broken: r.fate.drop,
+			Forgery: Forgery{r.fate.status, r.fate.body},
 		}
-		if r.fate.status != 0 {
-			a.Forgery = new(r.fate.body)
+		if r.fate.gate != nil && r.ended != 0 {
+			a.Delay = (a.Ended - a.Sent).Truncate(100 * time.Millisecond)
 		}
 		e.Attempts = append(e.Attempts, a)
 	}

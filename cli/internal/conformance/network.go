@@ -45,11 +45,15 @@ type fate struct {
 	swallow bool
 	// delay postpones it, or postpones the drop.
 	delay time.Duration
+	// gate, if it is not nil, postpones it or its fate until the channel is closed.
+	gate <-chan struct{}
 	// drop discards it, and closes the connection.
 	drop bool
 	// status, if it is not 0, makes the proxy itself respond with this status and body.
 	status int
 	body   string
+	// location is the Location header of that response.
+	location string
 	// overloaded adds the headers of an overloaded node to that response.
 	overloaded bool
 	// cutEntry ends a stream of events in the middle of the first entry that has several events.

@@ -129,6 +129,15 @@ func (p *proxy) applyRule(ctx context.Context, w http.ResponseWriter, r *request
 			return f, false
 		}
 	}
+	if f.gate != nil {
+		notef("%s is withheld", what)
+		select {
+		case <-f.gate:
+		case <-ctx.Done():
+			notef("the client has closed the connection")
+			return f, false
+		}
+	}
 	switch {
 	case f.swallow:
 		notef("%s is lost", what)
@@ -143,6 +152,9 @@ func (p *proxy) applyRule(ctx context.Context, w http.ResponseWriter, r *request
 	case f.status != 0:
 		notef("another server responds %d %s", f.status, f.body)
 		w.Header().Set("Content-Type", "application/json")
+		if f.location != "" {
+			w.Header().Set("Location", f.location)
+		}
 		if f.overloaded {
 			w.Header().Set("X-Leasehold-Cluster", r.header.Get("X-Leasehold-Cluster"))
 			w.Header().Set("Retry-After", "1")

@@ -4,7 +4,7 @@ import "time"
 
 // Scenario is one test of a client.
 type Scenario struct {
-	// Level is from 1 to [Levels]. A client needs more features for each level.
+	// Level is from 1 to [Levels], or 0 in [Tables]. A client needs more features for each level.
 	Level int
 	Name  string
 	// About says what must hold.

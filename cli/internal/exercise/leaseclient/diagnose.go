@@ -29,6 +29,9 @@ func (c failedCase) diagnose() (rule int, explanation string) {
 	if rule, explanation, ok := c.releasedAgain(); ok {
 		return rule, explanation
 	}
+	if rule, explanation := c.failedRow(); explanation != "" {
+		return rule, explanation
+	}
 	switch c.Violation {
 	case conformance.Crashed:
 		return 0, "Your program ended while the check was using it. The last lines of its output, if there are any, show why."
@@ -52,6 +55,12 @@ func (c failedCase) diagnose() (rule int, explanation string) {
 		return ruleRequestID, "Your request IDs start again when the program restarts, as the values of a counter do. A program that keeps its holder name would then get 410, because the server takes the new acquire for a retry of the old one. Use a random ID: uuid.uuid4().hex in Python, or rand.Text() from crypto/rand in Go."
 	case conformance.LateRetry:
 		return ruleGiveUp, "Your client sent an acquire after the call had already failed. Nobody would use or release that grant, so end all retries before you return."
+	case conformance.LateReturn:
+		return ruleGiveUp, "The call continued after the client's timeout had passed. Compute the end of the call once, from the timeout that the client was created with, and let no attempt and no pause last beyond it."
+	case conformance.LateRenewal:
+		return ruleRelease, "Your client sent a renewal long after the release. If the release had been lost, that renewal would keep the lease from bob for another TTL. Check the state after each wait, before you renew."
+	case conformance.EarlyUncertain:
+		return ruleClock, "The lease must be held until half of the TTL has passed, even if a renewal is due or has failed. Compute the state only from the time since the last confirmed request."
 	case conformance.FalseGrant:
 		return ruleFits, "The cluster never saw this acquire, but your client returned a lease because the status was 200. Proxies and other servers respond with 200 too. Check that the body has your name and holder and a token above 0, and otherwise treat the attempt as failed."
 	case conformance.NotSent:
@@ -332,7 +341,7 @@ func (c failedCase) wrongState() (int, string) {
 		if c.lostBefore(releases[0]) {
 			return ruleFinal, fmt.Sprintf("The lease was already lost when the program called release, and the state then became %s. That hides from the program that its work was not protected to the end. Set the state to released only if it is held or uncertain.", state.State)
 		}
-		return ruleRelease, fmt.Sprintf("The program released the lease, but the state is %s. Set it to released at the beginning of release, and let nothing change it afterwards.", state.State)
+		return ruleRelease, fmt.Sprintf("The program released the lease, but the state is %s. Set it to released at the beginning of release, whether it is held or uncertain, and let nothing change it afterwards.", state.State)
 	}
 	return ruleClock, fmt.Sprintf("The lease ended although the program did not release it, so its state must be lost, not %s.", state.State)
 }

@@ -1,8 +1,9 @@
 // Package leaseclient checks exercise 2, in which a student writes a lease client.
 //
-// Levels 1 and 2 of the conformance suite decide whether a client is correct. This package
-// divides their scenarios into stages, and turns the evidence of a failed scenario into a short
-// story (story.go) and the name of the likely mistake (diagnose.go and renewals.go).
+// Levels 1 and 2 of the conformance suite and [conformance.Tables] decide whether a client is
+// correct. This package divides their scenarios into stages, and turns the evidence of a failed
+// scenario into a short story (story.go) and the name of the likely mistake (diagnose.go, renewals.go
+// and tables.go).
 package leaseclient
 
 import (
@@ -71,20 +72,22 @@ type stage struct {
 }
 
 var stages = []stage{
-	{"acquire", "a lease is acquired and released, and refusals are reported", []string{"close", "refusals"}},
-	{"renew", "a lease is kept until it is released or revoked", []string{"hold", "exit", "revoke"}},
+	{"acquire", "a lease is acquired and released, and refusals are reported", []string{"close", "refusals", "redirected-calls"}},
+	{"renew", "a lease is kept until it is released or revoked", []string{"hold", "exit", "revoke", "redirected-renewals", "released-lease"}},
 	{"safety", "the client never believes in a lease that may be gone", []string{
 		"cut-off", "paused-client", "slow-acquire", "slow-renewal", "final-loss", "unconfirmed-release", "false-grant", "false-renewal",
+		"unfit-responses", "unconfirmed-renewals", "racing-release", "late-confirmation",
 	}},
 	{"failover", "a lease survives lost responses and the failure of a node", []string{
 		"lost-renewal-response", "leader-killed", "leader-paused", "hanging-renewal",
 		"lost-acquire-response", "restarted-client", "replayed-grant", "lost-release-response", "no-server", "give-up",
+		"retried-calls", "retried-renewals", "refused-calls", "state-times", "uncertain-lease", "failed-acquires", "failed-releases",
 	}},
 }
 
 // check runs the scenarios of the stage concurrently, and explains the first that fails.
 func (s stage) check(ctx context.Context, job *exercise.Job) error {
-	all := conformance.Scenarios()
+	all := slices.Concat(conformance.Scenarios(), conformance.Tables())
 	var scenarios []conformance.Scenario
 	for _, name := range s.scenarios {
 		scenarios = append(scenarios, all[slices.IndexFunc(all, func(s conformance.Scenario) bool { return s.Name == name })])

@@ -10,12 +10,12 @@ import (
 	"leasehold/cli/internal/exercise"
 )
 
-func TestStages_ContainEachScenarioOfLevels1And2Once(t *testing.T) {
+func TestStages_ContainEachTableAndEachScenarioOfLevels1And2Once(t *testing.T) {
 	var got, want []string
 	for _, s := range stages {
 		got = append(got, s.scenarios...)
 	}
-	for _, s := range conformance.Scenarios() {
+	for _, s := range slices.Concat(conformance.Scenarios(), conformance.Tables()) {
 		if s.Level <= 2 {
 			want = append(want, s.Name)
 		}
@@ -23,7 +23,7 @@ func TestStages_ContainEachScenarioOfLevels1And2Once(t *testing.T) {
 	slices.Sort(got)
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
-		t.Errorf("the stages have the scenarios\n%q, but the levels have\n%q", got, want)
+		t.Errorf("the stages have the scenarios\n%q, but the tables and levels have\n%q", got, want)
 	}
 }
 

@@ -64,13 +64,16 @@ func (c failedCase) onlyTriedPausedNode(since time.Duration) bool {
 // silentLoss explains why the client did not call the callback in time.
 func (c failedCase) silentLoss() (int, string) {
 	renewals := c.sent("renew")
-	if c.Scenario.Name == "revoke" {
-		if !slices.ContainsFunc(renewals, func(a conformance.Attempt) bool { return responded(a, http.StatusGone) }) {
+	if c.Scenario.Name == "revoke" || c.Scenario.Name == "uncertain-lease" {
+		gone := func(a conformance.Attempt) bool {
+			return responded(a, http.StatusGone) || a.Forgery.Status == http.StatusGone
+		}
+		if !slices.ContainsFunc(renewals, gone) {
 			return ruleRenew, "Your client holds several leases here, and it did not renew this one in time, so it did not learn that the lease was revoked. Each lease needs renewals of its own."
 		}
 		return ruleGone, "The leader refused the renewal with 410, but your client did not call the callback immediately. A 410 is not a failed attempt to retry: the grant has ended, and bob can have the lease immediately."
 	}
-	if a, ok := last(renewals, func(a conformance.Attempt) bool { return a.Ended == 0 && c.waited(a) > c.acquire.TTL/2 }); ok {
+	if a, ok := last(renewals, func(a conformance.Attempt) bool { return a.Ended == 0 && c.waited(a) > c.acquire.TTL/8 }); ok {
 		return ruleReportLoss, fmt.Sprintf("The deadline passed, but your client did not call the callback, because a renewal had been waiting for %s. The attempt has no timeout, or one that reaches beyond the deadline, and a node that is paused or cut off never responds. End every attempt by the deadline at the latest.", seconds(c.waited(a)))
 	}
 	return ruleReportLoss, "The deadline passed, but your client did not call the callback. The program does not keep reading the state, so it would continue its work. End the retries at the deadline, and call the callback then, even if reading the state has already marked the lease as lost."

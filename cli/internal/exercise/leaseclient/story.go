@@ -92,7 +92,7 @@ func (c failedCase) attemptLines() (lines []line) {
 
 func similar(a, b conformance.Attempt) bool {
 	return a.Op == b.Op && a.Status == b.Status && a.Answered == b.Answered && a.Lost == b.Lost && a.Delay == b.Delay &&
-		(a.Forgery == nil) == (b.Forgery == nil)
+		a.Broken == b.Broken && a.Forgery.Status == b.Forgery.Status
 }
 
 var nouns = map[string]string{"acquire": "acquire", "renew": "renewal", "release": "release", "": "unknown request"}
@@ -126,11 +126,13 @@ func (c failedCase) runLine(run []conformance.Attempt, showID bool) line {
 }
 
 func (c failedCase) outcome(a conformance.Attempt) string {
-	result := fmt.Sprintf("%d %s", a.Status, http.StatusText(a.Status))
+	status := cmp.Or(a.Forgery.Status, a.Status)
+	result := fmt.Sprintf("%d %s", status, http.StatusText(status))
+	answered := a.Answered || a.Forgery.Status != 0
 	switch {
-	case a.Forgery != nil:
-		body, _, _ := strings.Cut(*a.Forgery, `,"ttl_ms"`) // the client has no use for the other fields
-		if body != *a.Forgery {
+	case a.Forgery.Status == http.StatusOK:
+		body, _, _ := strings.Cut(a.Forgery.Body, `,"ttl_ms"`) // the client has no use for the other fields
+		if body != a.Forgery.Body {
 			body += "}"
 		}
 		return "another server responds 200 with " + cmp.Or(body, "an empty body")
@@ -138,9 +140,9 @@ func (c failedCase) outcome(a conformance.Attempt) string {
 		return result + ", but the response is lost"
 	case a.Broken:
 		return "the connection breaks"
-	case a.Delay > 0 && a.Answered:
+	case a.Delay > 0 && answered:
 		return fmt.Sprintf("%s, but the response takes %s to arrive", result, seconds(a.Delay))
-	case a.Answered:
+	case answered:
 		return result
 	case a.Status != 0:
 		return fmt.Sprintf("%s, but the response is slow, and alice stops waiting after %s", result, seconds(c.waited(a)))
@@ -174,6 +176,8 @@ func (c failedCase) incidentLines() (lines []line) {
 			text = fmt.Sprintf("an operator revokes the lease (token %d)", i.Token)
 		case conformance.RivalGranted:
 			text = fmt.Sprintf("the cluster grants the lease to bob, with token %d", i.Token)
+		case conformance.PortsClosed:
+			text = "all nodes begin to refuse new connections"
 		case conformance.InputClosed:
 			text = "alice's main function returns"
 		}
@@ -237,6 +241,9 @@ func (c failedCase) decisiveState() (conformance.Reply, bool) {
 
 // deadlineLines marks the deadline that a correct client would have, if the failure concerns it.
 func (c failedCase) deadlineLines() []line {
+	if c.Scenario.Name == "late-confirmation" { // the confirmation must not move the deadline
+		return []line{{c.acquire.At + c.validity(), "the deadline passes: 95% of the TTL since the acquire"}}
+	}
 	start, ok := c.start()
 	switch c.Violation {
 	case conformance.TwoHolders, conformance.NoMargin, conformance.Expired, conformance.SilentLoss, conformance.GaveUp:

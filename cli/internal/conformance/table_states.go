@@ -1,0 +1,157 @@
+package conformance
+
+import "time"
+
+// This file has the tables that combine each state of a lease with a release, with the response to a
+// renewal, and with the passing of time.
+
+// reaction is the time that a client gets to act on a response that it must ignore.
+const reaction = 300 * time.Millisecond
+
+// releasedLease watches a released lease until its deadline has passed.
+func releasedLease(t *table) {
+	t.open(DefaultTimeout)
+	g := t.hold(shortTTL)
+	g.release()
+	t.linger(shortTTL / 8) // for a renewal that was sent before the release
+	before := len(t.attempts(g.renewals()))
+	t.linger(shortTTL)
+	t.mustStay(g, released)
+	t.require(len(t.attempts(g.renewals())) == before, LateRenewal)
+}
+
+// racingRelease lets a release and a renewal overlap, in both orders.
+func racingRelease(t *table) {
+	t.open(DefaultTimeout)
+	g := t.hold(shortTTL)
+	t.releaseDuringRenewal(g, t.withhold(g.renewals()))
+	for _, result := range []rule{gone, broken} {
+		g = t.hold(shortTTL)
+		gate := make(chan struct{})
+		t.intercept(g.renewals(), gated(result, gate))
+		t.releaseDuringRenewal(g, func() { close(gate) })
+	}
+
+	// A driver need not read the state during a release. But a client that sets the state only
+	// afterwards sends the renewal that is due meanwhile, and takes the 410 for a loss.
+	g = t.hold(shortTTL)
+	start := t.latestStart(g)
+	t.sleep(time.Until(start.Add(shortTTL / 4)))
+	deliver := t.withhold(g.releases())
+	c := call{g.releases(), g}
+	id := t.begin(c)
+	if time.Since(start) > shortTTL/3 {
+		t.missf("the release began only after the renewal was due")
+	}
+	t.linger(shortTTL / 4)
+	deliver()
+	t.finish(c, id)
+}
+
+// releaseDuringRenewal releases a grant, and only then delivers the result of its renewal.
+func (t *table) releaseDuringRenewal(g grant, deliver func()) {
+	t.awaitFault(t.network, "renewal")
+	t.release(g)
+	deliver()
+	t.linger(reaction)
+	t.mustStay(g, released)
+}
+
+// release releases a grant whose renewals fail. The grant may expire first, because a client may wait
+// for its renewal before it sends the release.
+func (t *table) release(g grant) {
+	g.releaseEnded()
+	t.mustStay(g, released)
+	t.require(len(t.attempts(g.releases())) > 0, NotReleased)
+}
+
+// lateConfirmation delivers a 200 just after the deadline. It does not read the state before, because
+// reading it may be what makes a client record the loss.
+func lateConfirmation(t *table) {
+	t.open(DefaultTimeout)
+	g := t.hold(shortTTL)
+	deliver := t.withhold(g.renewals())
+	deadline := t.latestStart(g).Add(validity(shortTTL))
+	t.sleep(time.Until(deadline) + 50*time.Millisecond)
+	deliver()
+	if late := time.Since(deadline); late > shortTTL/8 {
+		t.missf("the renewal was confirmed only %v after the deadline", late.Round(time.Millisecond))
+	}
+	t.linger(reaction)
+	t.require(!believesHeld(g.state()), Revived)
+	g.expectLoss()
+	g.releaseEnded()
+	t.linger(shortTTL / 2)
+	t.mustStay(g, lost)
+}
+
+// uncertainLease tries the three events that can end the state uncertain before the deadline.
+func uncertainLease(t *table) {
+	t.open(DefaultTimeout)
+	g := t.holdUntilUncertain()
+	t.network.heal()
+	g.mustLast(0, ruleRenew)
+	g.release()
+
+	g = t.holdUntilUncertain()
+	t.intercept(g.renewals(), gone)
+	t.awaitFault(t.network, "renewal")
+	g.expectLossWithin(lateness, "A 410 ends a lease immediately.")
+	t.mustStay(g, lost)
+
+	g = t.holdUntilUncertain()
+	t.release(g)
+	t.linger(shortTTL/2 + reaction)
+	t.mustStay(g, released)
+}
+
+func (t *table) holdUntilUncertain() grant {
+	g := t.hold(shortTTL)
+	t.intercept(g.renewals(), unavailable)
+	t.awaitFault(t.network, "renewal") // an earlier renewal may still move the start
+	t.sleep(time.Until(t.latestStart(g).Add(shortTTL / 2)))
+	state := g.state()
+	t.require(state != held, NotUncertain)
+	t.require(state == uncertain, GaveUp)
+	return g
+}
+
+// stateTimes checks that no state begins too early, and that the loss is reported on time although an
+// attempt begins to hang just before the deadline. cutOff checks that no state begins too late.
+func stateTimes(t *table) {
+	const ttl = 2 * shortTTL
+	t.open(DefaultTimeout)
+	called := time.Now()
+	g := t.hold(ttl)
+	hangsFrom := t.latestStart(g).Add(validity(ttl) - ttl/10)
+	t.intercept(g.renewals(), func(r request) fate {
+		if r.at.After(hangsFrom) {
+			return silence(r)
+		}
+		return unavailable(r)
+	})
+
+	// stateBefore reads the state shortly before a part of the TTL has passed.
+	stateBefore := func(limit time.Duration) (state string, inTime bool) {
+		t.sleep(time.Until(called.Add(limit - ttl/16)))
+		state = g.state()
+		if time.Since(called) >= limit {
+			t.missf("the state could not be read within %v of the acquire", limit)
+			return state, false
+		}
+		return state, true
+	}
+	if state, inTime := stateBefore(ttl / 2); inTime {
+		t.require(believesHeld(state), GaveUp)
+		t.require(state == held, EarlyUncertain)
+	}
+	if state, inTime := stateBefore(validity(ttl)); inTime {
+		t.require(believesHeld(state), GaveUp)
+	}
+	deadline := t.latestStart(g).Add(validity(ttl))
+	g.expectLossWithin(time.Until(deadline)+lateness, "Report a loss at the deadline.")
+	if time.Since(deadline) > lateness {
+		t.missf("the report of the loss was read too late to show whether it was on time")
+	}
+	t.mustStay(g, lost)
+}
