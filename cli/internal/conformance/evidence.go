@@ -45,7 +45,8 @@ const (
 	RetriedRefusal Violation = "a refused call was retried"
 	LateRetry      Violation = "an acquire was retried after its call had failed"
 	LateReturn     Violation = "a call lasted longer than the client's timeout"
-	LateRenewal    Violation = "a lease was renewed after its release"
+	RenewsSlowly   Violation = "a lease was not renewed after a third of its TTL"
+	RenewsReleased Violation = "a lease was renewed after its release"
 	BlocksRival    Violation = "a lease did not expire"
 	StateBlocks    Violation = "reading the state waited for a renewal"
 )
@@ -116,7 +117,7 @@ type Incident struct {
 	At    time.Duration
 	Kind  IncidentKind
 	Node  string // for the kinds that concern a node
-	Lease string // for Revoked, RivalGranted and PortsClosed
+	Lease string // set if the incident matters for only one lease
 	Token uint64 // for Revoked and RivalGranted
 }
 

@@ -208,3 +208,16 @@ func (g grant) expectLossWithin(timeout time.Duration, rule string) reply {
 	}
 	return r
 }
+
+// pauseClient pauses the driver's process, as an incident in the story of this grant.
+func (g grant) pauseClient() {
+	g.d.t.story.Notef("fault", "the client's process is paused")
+	g.d.t.record(Incident{Kind: ClientPaused, Lease: g.name})
+	g.d.process.Pause()
+}
+
+func (g grant) resumeClient() {
+	g.d.t.story.Notef("fault", "the client's process resumes")
+	g.d.t.record(Incident{Kind: ClientResumed, Lease: g.name})
+	g.d.process.Resume()
+}

@@ -214,15 +214,11 @@ func pausedClient(t *trial) {
 	d := t.startDriver(command{})
 	g := d.hold(job, shortTTL)
 	d.network.cutOff()
-	t.story.Notef("fault", "the client's process is paused")
-	t.record(Incident{Kind: ClientPaused})
-	d.process.Pause()
+	g.pauseClient()
 	rival := t.rivalWaits(job)
 	// The command is in the pipe when the process resumes, so it races with the client's timers.
 	id := d.send(command{Op: "state", Of: g.id})
-	t.story.Notef("fault", "the client's process resumes")
-	t.record(Incident{Kind: ClientResumed})
-	d.process.Resume()
+	g.resumeClient()
 	g.mustBeLost(g.stateFrom(id), rival.Token, "Compare the deadline with a monotonic clock whenever the state is read, because a timer may not have fired yet.")
 	g.expectLoss()
 }

@@ -20,17 +20,14 @@ func redirectedCalls(t *table) {
 
 func redirectedRenewals(t *table) {
 	t.open(DefaultTimeout)
-	// The other two leases show a client that uses one TTL for all its leases.
-	t.hold(longTTL)
 	g := t.hold(shortTTL)
-	t.hold(longTTL)
 	t.intercept(g.renewals(), t.untilFollowed())
-	g.mustLast(2*shortTTL, ruleRenew)
+	g.mustLast(shortTTL, ruleRenew)
 }
 
 // unfitResponses requires no retry: a call may fail, but it may succeed only if the node confirmed it.
 func unfitResponses(t *table) {
-	t.open(DefaultTimeout)
+	t.open(2 * time.Second) // a client may wait for its whole timeout in each row
 	for _, op := range programCalls {
 		for _, result := range unfitResults(op) {
 			c := t.prepare(op)
@@ -142,10 +139,7 @@ func retriedRenewals(t *table) {
 		g := t.hold(shortTTL)
 		t.intercept(g.renewals(), failure)
 		t.awaitFault(t.network, "renewal")
-		t.poll(shortTTL, func() bool {
-			sent := t.attempts(g.renewals())
-			return sent[len(sent)-1].answered
-		})
+		t.awaitRenewal(g)
 		g.mustLast(0, ruleRenew)
 		g.release()
 	}

@@ -14,7 +14,7 @@ const briefTimeout = time.Second
 func failedCalls(op string) func(*table) {
 	return func(t *table) {
 		t.open(briefTimeout)
-		sequences := [][]rule{{}, {silence}, {t.redirect, t.redirect}, {t.redirect, broken}, {unavailable, broken, unavailable}}
+		sequences := [][]rule{{}, {silence}, {t.redirect, t.redirect}, {t.redirect, silence}, {unavailable, broken, unavailable}}
 		for _, result := range promptFailures {
 			sequences = append(sequences, []rule{result})
 		}

@@ -61,7 +61,10 @@ func unfit(field string, value any) rule {
 
 // unfitResults returns each way in which a 200 can fail to fit an operation.
 func unfitResults(op string) []rule {
-	results := []rule{unfit("name", "another/lease"), unfit("name", nil), unfit("token", 0), unfit("token", nil)}
+	results := []rule{
+		unfit("name", "another/lease"), unfit("name", "jobs/other"), unfit("name", nil),
+		unfit("token", 0), unfit("token", nil),
+	}
 	if op != "release" {
 		results = append(results, unfit("holder", "another-holder"), unfit("holder", nil))
 	}

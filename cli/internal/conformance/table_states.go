@@ -1,23 +1,37 @@
 package conformance
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file has the tables that combine each state of a lease with a release, with the response to a
 // renewal, and with the passing of time.
 
-// reaction is the time that a client gets to act on a response that it must ignore.
+// reaction is the time that a client gets to act on a response.
 const reaction = 300 * time.Millisecond
 
-// releasedLease watches a released lease until its deadline has passed.
-func releasedLease(t *table) {
+// renewalTimes checks that each lease is renewed according to its own TTL, and not after its release.
+func renewalTimes(t *table) {
+	const ttl = 4 * shortTTL // long enough to tell a third from a half on a busy machine
 	t.open(DefaultTimeout)
+	t.hold(longTTL)
+	kept := t.hold(ttl)
+	limit := time.Now().Add(ttl * 9 / 20)
+	t.hold(longTTL)
+
 	g := t.hold(shortTTL)
 	g.release()
 	t.linger(shortTTL / 8) // for a renewal that was sent before the release
 	before := len(t.attempts(g.renewals()))
 	t.linger(shortTTL)
 	t.mustStay(g, released)
-	t.require(len(t.attempts(g.renewals())) == before, LateRenewal)
+	t.require(len(t.attempts(g.renewals())) == before, RenewsReleased)
+
+	t.sleep(time.Until(limit))
+	t.focus(kept.name)
+	sent := t.attempts(kept.renewals())
+	t.require(len(sent) > 0 && sent[0].at.Before(limit), RenewsSlowly)
 }
 
 // racingRelease lets a release and a renewal overlap, in both orders.
@@ -65,15 +79,30 @@ func (t *table) release(g grant) {
 	t.require(len(t.attempts(g.releases())) > 0, NotReleased)
 }
 
-// lateConfirmation delivers a 200 just after the deadline. It does not read the state before, because
-// reading it may be what makes a client record the loss.
+// lateConfirmation lets the client see a 200 just after the deadline. It does not read the state
+// before, because reading it may be what makes a client record the loss.
 func lateConfirmation(t *table) {
 	t.open(DefaultTimeout)
 	g := t.hold(shortTTL)
 	deliver := t.withhold(g.renewals())
+	t.mustIgnoreConfirmation(g, deliver)
+
+	// A client whose attempts end at the deadline sees a late response only after a pause.
+	paused := t.hold(shortTTL)
+	deliver = t.withhold(paused.renewals())
+	t.awaitFault(t.network, "renewal")
+	paused.pauseClient()
+	t.linger(reaction) // the signal takes effect asynchronously
+	deliver()
+	t.mustIgnoreConfirmation(paused, paused.resumeClient)
+	t.mustStay(g, lost)
+}
+
+// mustIgnoreConfirmation calls reveal after the deadline of a grant, and checks that the loss is final.
+func (t *table) mustIgnoreConfirmation(g grant, reveal func()) {
 	deadline := t.latestStart(g).Add(validity(shortTTL))
 	t.sleep(time.Until(deadline) + 50*time.Millisecond)
-	deliver()
+	reveal()
 	if late := time.Since(deadline); late > shortTTL/8 {
 		t.missf("the renewal was confirmed only %v after the deadline", late.Round(time.Millisecond))
 	}
@@ -81,14 +110,44 @@ func lateConfirmation(t *table) {
 	t.require(!believesHeld(g.state()), Revived)
 	g.expectLoss()
 	g.releaseEnded()
-	t.linger(shortTTL / 2)
 	t.mustStay(g, lost)
 }
 
-// uncertainLease tries the three events that can end the state uncertain before the deadline.
+// repeatedPauses repeats the race of pausedClient at the deadlines of many leases. Nothing outside the
+// client can decide which of its threads runs first, but a state that relies on a timer must win every race.
+func repeatedPauses(t *table) {
+	const leases, interval = 20, 250 * time.Millisecond
+	t.open(DefaultTimeout)
+	var grants []grant
+	for i := range leases {
+		grants = append(grants, t.hold(shortTTL+time.Duration(i)*interval))
+	}
+	t.network.cutOff()
+	deadline := func(g grant) time.Time { return t.latestStart(g).Add(validity(g.ttl())) }
+	slices.SortFunc(grants, func(a, b grant) int { return deadline(a).Compare(deadline(b)) })
+	t.sleep(time.Until(deadline(grants[0])) - shortTTL/8)
+	for _, g := range grants {
+		g.pauseClient()
+		t.sleep(time.Until(deadline(g)) + interval/8) // a client may round its times
+		id := t.driver.send(command{Op: "state", Of: g.id})
+		g.resumeClient()
+		t.require(!believesHeld(g.stateFrom(id)), NoMargin)
+	}
+}
+
+// uncertainLease tries each event that an uncertain lease can meet before its deadline: a renewal
+// that is overdue, a confirmation, a 410 and a release.
 func uncertainLease(t *table) {
 	t.open(DefaultTimeout)
-	g := t.holdUntilUncertain()
+	g := t.hold(shortTTL)
+	t.linger(reaction)
+	g.pauseClient()
+	t.sleep(time.Until(t.latestStart(g).Add(shortTTL / 2)))
+	g.resumeClient()
+	g.mustLast(0, ruleRenew)
+	g.release()
+
+	g = t.holdUntilUncertain()
 	t.network.heal()
 	g.mustLast(0, ruleRenew)
 	g.release()
@@ -121,6 +180,8 @@ func (t *table) holdUntilUncertain() grant {
 func stateTimes(t *table) {
 	const ttl = 2 * shortTTL
 	t.open(DefaultTimeout)
+	t.mustCountFirstRenewal()
+
 	called := time.Now()
 	g := t.hold(ttl)
 	hangsFrom := t.latestStart(g).Add(validity(ttl) - ttl/10)
@@ -154,4 +215,15 @@ func stateTimes(t *table) {
 		t.missf("the report of the loss was read too late to show whether it was on time")
 	}
 	t.mustStay(g, lost)
+}
+
+// mustCountFirstRenewal checks that a renewal restarts the TTL of a lease that is still held.
+func (t *table) mustCountFirstRenewal() {
+	g := t.hold(shortTTL)
+	half := t.latestStart(g).Add(shortTTL / 2)
+	t.awaitRenewal(g)
+	t.linger(reaction)
+	t.sleep(time.Until(half))
+	t.require(g.state() == held, StaysUncertain)
+	g.release()
 }

@@ -23,9 +23,10 @@ func Tables() []Scenario {
 		tableScenario("retried-renewals", retriedRenewals),
 		tableScenario("failed-acquires", failedCalls("acquire")),
 		tableScenario("failed-releases", failedCalls("release")),
-		tableScenario("released-lease", releasedLease),
+		tableScenario("renewal-times", renewalTimes),
 		tableScenario("racing-release", racingRelease),
 		tableScenario("late-confirmation", lateConfirmation),
+		tableScenario("repeated-pauses", repeatedPauses),
 		tableScenario("uncertain-lease", uncertainLease),
 		tableScenario("state-times", stateTimes),
 	}
@@ -122,6 +123,14 @@ func (t *table) confirmations(s subject) int {
 	return len(slices.DeleteFunc(t.attempts(s), func(r request) bool { return r.status != http.StatusOK }))
 }
 
+// awaitRenewal waits until the node has confirmed the latest renewal of a grant, or for its whole TTL.
+func (t *table) awaitRenewal(g grant) {
+	t.poll(g.ttl(), func() bool {
+		sent := t.attempts(g.renewals())
+		return len(sent) > 0 && sent[len(sent)-1].status == http.StatusOK
+	})
+}
+
 // latestStart returns the latest time from which the client may count the TTL of a grant: the arrival
 // of the last request whose confirmation the network has let pass.
 func (t *table) latestStart(g grant) (start time.Time) {
@@ -149,6 +158,7 @@ func (t *table) prepare(op string) call {
 		return call{subject: subject{op, t.newName()}}
 	}
 	g := t.hold(longTTL)
+	t.require(believesHeld(g.state()), GaveUp)
 	return call{g.releases(), g}
 }
 

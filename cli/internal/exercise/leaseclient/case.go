@@ -1,6 +1,7 @@
 package leaseclient
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -22,6 +23,7 @@ type failedCase struct {
 
 func newCase(r conformance.Result) failedCase {
 	c, e := failedCase{Result: r}, r.Evidence
+	e.Lease = failedLease(r)
 	c.acquire, _ = last(e.Calls, func(call conformance.Call) bool { return call.Op == "acquire" && call.Lease == e.Lease })
 	matters := func(at time.Duration, lease string) bool {
 		return at >= c.acquire.At && (lease == "" || lease == e.Lease)
@@ -34,6 +36,16 @@ func newCase(r conformance.Result) failedCase {
 		return matters(i.At, i.Lease) || i.Node != "" || i.Lease != "" && i.Lease == e.Lease
 	})
 	return c
+}
+
+// failedLease returns the lease that the failure concerns. That is the lease that the scenario checked
+// last, unless closing the client has stopped at the release of another lease.
+func failedLease(r conformance.Result) string {
+	a, ok := last(r.Evidence.Attempts, func(a conformance.Attempt) bool { return a.Op == "release" && refused(a) })
+	if ok && r.Scenario.Name == "close" {
+		return cmp.Or(a.Lease, r.Evidence.Lease)
+	}
+	return r.Evidence.Lease
 }
 
 // lastCall returns the call that the scenario made last.

@@ -57,7 +57,9 @@ func (c failedCase) diagnose() (rule int, explanation string) {
 		return ruleGiveUp, "Your client sent an acquire after the call had already failed. Nobody would use or release that grant, so end all retries before you return."
 	case conformance.LateReturn:
 		return ruleGiveUp, "The call continued after the client's timeout had passed. Compute the end of the call once, from the timeout that the client was created with, and let no attempt and no pause last beyond it."
-	case conformance.LateRenewal:
+	case conformance.RenewsSlowly:
+		return ruleRenew, fmt.Sprintf("The first renewal was due after %s, and a later renewal leaves too little time for retries. Wait for a third of this lease's own TTL; the client's other leases may have other TTLs.", seconds(c.acquire.TTL/3))
+	case conformance.RenewsReleased:
 		return ruleRelease, "Your client sent a renewal long after the release. If the release had been lost, that renewal would keep the lease from bob for another TTL. Check the state after each wait, before you renew."
 	case conformance.EarlyUncertain:
 		return ruleClock, "The lease must be held until half of the TTL has passed, even if a renewal is due or has failed. Compute the state only from the time since the last confirmed request."
@@ -180,7 +182,7 @@ func (c failedCase) callFailed() (int, string) {
 		return rule, "The leader refused the acquire with 409, although the program had released this lease or never held it. Check that your client sends each release, and no acquire that the program did not ask for."
 	case op == "release" && responded(final, http.StatusGone):
 		return ruleRelease, "The leader responded to the release with 410, so it knows no such grant. Send the name and the token that the acquire returned."
-	case confirmed(final):
+	case slices.ContainsFunc(attempts, confirmed):
 		return rule, fmt.Sprintf("The leader confirmed the %s, but your client reported an error. Check how it decides whether a 200 fits the request: an acquire accepts any token above 0, and the response to a release has no holder.", op)
 	case responded(final, http.StatusNotFound) || responded(final, http.StatusMethodNotAllowed):
 		return rule, fmt.Sprintf("A node responded to the %s with %d. Send a POST request to http://HOST:PORT/v1/%[1]s.", op, final.Status)
@@ -298,8 +300,8 @@ func (c failedCase) believesTooLong() (int, string) {
 	switch c.Scenario.Name {
 	case "revoke":
 		return ruleGone, "Your client called the callback after the 410, but did not change the state. Set the state to lost first."
-	case "paused-client":
-		return ruleClock, "Your state depends on a timer or on the renewal loop, and neither ran while the process was paused. Compare the clock with the deadline in the method that returns the state."
+	case "paused-client", "repeated-pauses":
+		return ruleClock, "Your state depends on a timer or on the renewal loop, and neither ran while the process was paused. Compare the clock with the deadline, which is 95% of this lease's TTL, in the method that returns the state."
 	case "unconfirmed-release":
 		return ruleRelease, "Your client keeps the lease until its release is confirmed, but a release can take effect without a response. Set the state to released before you send the request."
 	case "false-renewal":

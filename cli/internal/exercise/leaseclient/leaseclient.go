@@ -73,10 +73,10 @@ type stage struct {
 
 var stages = []stage{
 	{"acquire", "a lease is acquired and released, and refusals are reported", []string{"close", "refusals", "redirected-calls"}},
-	{"renew", "a lease is kept until it is released or revoked", []string{"hold", "exit", "revoke", "redirected-renewals", "released-lease"}},
+	{"renew", "a lease is kept until it is released or revoked", []string{"hold", "exit", "revoke", "redirected-renewals", "renewal-times"}},
 	{"safety", "the client never believes in a lease that may be gone", []string{
 		"cut-off", "paused-client", "slow-acquire", "slow-renewal", "final-loss", "unconfirmed-release", "false-grant", "false-renewal",
-		"unfit-responses", "unconfirmed-renewals", "racing-release", "late-confirmation",
+		"repeated-pauses", "unfit-responses", "unconfirmed-renewals", "racing-release", "late-confirmation",
 	}},
 	{"failover", "a lease survives lost responses and the failure of a node", []string{
 		"lost-renewal-response", "leader-killed", "leader-paused", "hanging-renewal",

@@ -27,6 +27,7 @@ func (c failedCase) notKept() (int, string) {
 	// The attempts that failed since the last confirmation. Those at a crashed node leave no trace.
 	failed := filter(c.sent("renew"), func(a conformance.Attempt) bool { return a.Sent > start && !redirected(a) })
 	_, crashed := c.incident(conformance.NodeKilled)
+	_, paused := c.incident(conformance.ClientPaused)
 	ttl, left := c.acquire.TTL, start+c.validity()-lostAt
 	early := left > ttl/10
 
@@ -36,6 +37,10 @@ func (c failedCase) notKept() (int, string) {
 	switch {
 	case len(failed) > 0 && responded(failed[0], http.StatusGone):
 		return ruleRenew, fmt.Sprintf("The leader did not know the grant in the renewal %s, which was sent %s after the last confirmed request. Either the lease had already expired, or the name or the token is wrong.", failed[0].Body, seconds(failed[0].Sent-start))
+	case early && len(filter(c.sent("renew"), confirmed)) > 30:
+		return ruleRenew, "Your client renewed without a pause, and then gave up the lease. After each confirmed renewal, compute both the next renewal and the deadline from the new start."
+	case early && paused && len(failed) == 0:
+		return ruleRenew, "The lease was uncertain when the process resumed, and your client gave it up. An uncertain lease has not ended, so renew it until its deadline."
 	case early && crashed:
 		return ruleRetry, fmt.Sprintf("The leader crashed, and your client gave up the lease %s before its deadline. It probably treats a refused connection or a 503 as a loss. Keep trying all nodes until the deadline, because one of them becomes the new leader.", seconds(left))
 	case early && len(failed) > 0:
@@ -71,7 +76,7 @@ func (c failedCase) silentLoss() (int, string) {
 		if !slices.ContainsFunc(renewals, gone) {
 			return ruleRenew, "Your client holds several leases here, and it did not renew this one in time, so it did not learn that the lease was revoked. Each lease needs renewals of its own."
 		}
-		return ruleGone, "The leader refused the renewal with 410, but your client did not call the callback immediately. A 410 is not a failed attempt to retry: the grant has ended, and bob can have the lease immediately."
+		return ruleGone, "The leader refused the renewal with 410, but your client did not call the callback immediately. A 410 is not a failed attempt to retry: whether the lease is held or uncertain, the grant has ended, and bob can have the lease immediately."
 	}
 	if a, ok := last(renewals, func(a conformance.Attempt) bool { return a.Ended == 0 && c.waited(a) > c.acquire.TTL/8 }); ok {
 		return ruleReportLoss, fmt.Sprintf("The deadline passed, but your client did not call the callback, because a renewal had been waiting for %s. The attempt has no timeout, or one that reaches beyond the deadline, and a node that is paused or cut off never responds. End every attempt by the deadline at the latest.", seconds(c.waited(a)))

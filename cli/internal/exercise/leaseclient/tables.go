@@ -8,14 +8,18 @@ import (
 	"leasehold/cli/internal/conformance"
 )
 
-// This file diagnoses the scenarios of [conformance.Tables]. They run after the other scenarios of
-// their stage, so the mistake lies in how the client handles the result that the row has forced.
+// This file diagnoses the scenarios of [conformance.Tables]. They count only if the other scenarios
+// of their stage pass, so the mistake lies in how the client handles the result that the row has forced.
 
 // failedRow returns an empty explanation if the general diagnosis applies.
 func (c failedCase) failedRow() (rule int, explanation string) {
 	switch c.Violation {
 	case conformance.FalseSuccess:
 		return c.falseSuccess()
+	case conformance.NoMargin:
+		if c.Scenario.Name == "repeated-pauses" {
+			return c.believesTooLong()
+		}
 	case conformance.CallFailed, conformance.NotReleased, conformance.WrongError, conformance.WrongGrant,
 		conformance.RetriedRefusal, conformance.GaveUp, conformance.NotSent, conformance.Crashed:
 	default:
@@ -31,8 +35,10 @@ func (c failedCase) failedRow() (rule int, explanation string) {
 		if !slices.ContainsFunc(c.sent(a.Op), func(a conformance.Attempt) bool { return a.Status != 0 }) {
 			return ruleRedirect, fmt.Sprintf("The %s got a 307, and your client did not follow the redirect. Send the same body to the URL in Location, in all three calls. The next node in the list need not be the leader.", nouns[a.Op])
 		}
-	case "unfit-responses":
-		return ruleFits, "Your client could not handle a 200 that does not fit the request. Any field may be missing, and the attempt has then failed."
+	case "unfit-responses", "false-grant", "false-renewal":
+		if c.Violation == conformance.Crashed {
+			return ruleFits, "Your program crashed after a 200 that does not fit the request; its output shows where. Any field may be missing from such a response, and the attempt has then failed."
+		}
 	case "refused-calls":
 		return wrongRefusal(a)
 	case "retried-calls", "retried-renewals":
