@@ -105,3 +105,15 @@ func (c *cluster) followersFirst() []*node {
 	leader := c.leader()
 	return append(slices.DeleteFunc(slices.Clone(c.Nodes), func(n *node) bool { return n == leader }), leader)
 }
+
+// servers returns the three nodes that a client is given. A single node appears under three IDs.
+func (c *cluster) servers() []*node {
+	if len(c.Nodes) > 1 {
+		return c.followersFirst()
+	}
+	var aliases []*node
+	for _, id := range threeNodes {
+		aliases = append(aliases, &node{Member: localcluster.Member{ID: id, Address: c.Nodes[0].Address}})
+	}
+	return aliases
+}

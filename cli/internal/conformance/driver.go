@@ -43,7 +43,7 @@ const maxReplyLength, maxUnread = 64 << 10, 10_000
 
 // startDriver starts a driver whose client reaches the cluster through a network of its own.
 func (t *trial) startDriver(open command) *driver {
-	return t.startDriverOn(t.newNetwork(t.cluster.followersFirst()), t.config.Driver, open)
+	return t.startDriverOn(t.newNetwork(t.cluster.servers()), t.config.Driver, open)
 }
 
 func (t *trial) startDriverOn(n *network, argv []string, open command) *driver {

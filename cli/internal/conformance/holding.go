@@ -81,7 +81,7 @@ func revoke(t *trial) {
 			refused++
 		}
 	}
-	if refused > len(t.cluster.Nodes) { // a client may send a copy of a renewal to each node
+	if refused > len(d.network.proxies) { // a client may send a copy of a renewal to each node
 		t.violatef(SilentLoss, "The client reported the loss only after %d renewals had been refused. %s", refused, rule)
 	}
 	if !strings.Contains(r.Message, revokeReason) {

@@ -9,6 +9,9 @@ type Scenario struct {
 	Name  string
 	// About says what must hold.
 	About string
+	// OneNode replaces the three nodes with one node that the client reaches at three addresses. That
+	// needs much less processor time, but no node can fail or redirect.
+	OneNode bool
 
 	run           func(*trial)
 	startsCluster bool // set if the scenario needs a cluster with other flags

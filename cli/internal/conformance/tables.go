@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"time"
-
-	"leasehold/client"
 )
 
 // Tables returns the scenarios that only the lease client exercise runs. They go through the tables
@@ -43,15 +41,8 @@ type table struct {
 }
 
 func tableScenario(name string, run func(*table)) Scenario {
-	return Scenario{Name: name, startsCluster: true, run: func(t *trial) {
-		t.cluster = t.startCluster(threeNodes[:1], client.Config{})
-		var aliases []*node
-		for _, id := range threeNodes {
-			alias := &node{Member: t.cluster.Nodes[0].Member}
-			alias.ID = id
-			aliases = append(aliases, alias)
-		}
-		run(&table{trial: t, network: t.newNetwork(aliases)})
+	return Scenario{Name: name, OneNode: true, run: func(t *trial) {
+		run(&table{trial: t, network: t.newNetwork(t.cluster.servers())})
 	}}
 }
 

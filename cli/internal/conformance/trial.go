@@ -55,7 +55,9 @@ func runTrial(ctx context.Context, config Config, s Scenario, attempt int, perio
 		t.dir, err = os.MkdirTemp("", "leasehold-conformance-")
 		t.must(err, "create a temporary directory")
 		t.onCleanup(func() { os.RemoveAll(t.dir) })
-		if !s.startsCluster {
+		if s.OneNode {
+			t.cluster = t.startCluster(threeNodes[:1], client.Config{})
+		} else if !s.startsCluster {
 			t.cluster = t.startCluster(threeNodes, client.Config{})
 		}
 		t.story = story.New()

@@ -85,12 +85,18 @@ var stages = []stage{
 	}},
 }
 
+// onThreeNodes lists the scenarios in which real nodes redirect or fail. In the others, the network causes
+// all faults, and three nodes for each would overload a small machine.
+var onThreeNodes = []string{"close", "refusals", "hold", "leader-killed", "leader-paused", "no-server"}
+
 // check runs the scenarios of the stage concurrently, and explains the first that fails.
 func (s stage) check(ctx context.Context, job *exercise.Job) error {
 	all := slices.Concat(conformance.Scenarios(), conformance.Tables())
 	var scenarios []conformance.Scenario
 	for _, name := range s.scenarios {
-		scenarios = append(scenarios, all[slices.IndexFunc(all, func(s conformance.Scenario) bool { return s.Name == name })])
+		scenario := all[slices.IndexFunc(all, func(s conformance.Scenario) bool { return s.Name == name })]
+		scenario.OneNode = !slices.Contains(onThreeNodes, name)
+		scenarios = append(scenarios, scenario)
 	}
 	config := conformance.Config{Program: job.Program, Driver: job.Command, Dir: job.Dir, Parallel: len(scenarios)}
 	run := func(ctx context.Context, scenarios []conformance.Scenario, report func(conformance.Result)) error {
