@@ -13,15 +13,15 @@ const halfWritten = "The crash has probably left a file half written, or has com
 	"Replace a value in one step: write to a temporary file and then rename it, as the skeleton's Disk does."
 
 func crash(t *trial) {
-	crashes := 0
+	// This part comes first, while the directory has only a few files to watch.
+	f := t.newFile()
+	f.write(current, longValue(current), firstWrite)
+	crashes := crashAtTruncation(t, f)
 	for _, kind := range []writeKind{higherWrite, equalWrite, staleWrite, createWrite} {
 		crashes += crashAtEachPoint(t, kind)
 	}
 	const total, fewestRandom = 30, 5
 	random := rand.New(rand.NewPCG(t.job.Seed, 0))
-	f := t.newFile()
-	f.write(current, longValue(current), firstWrite)
-	crashes += crashAtTruncation(t, f)
 	for range max(total-crashes, fewestRandom) {
 		crashAtRandom(t, f, random)
 	}
@@ -70,7 +70,8 @@ func checkRecovery(t *trial, f *file, interrupted write) {
 	after.record(interrupted)
 	switch r := t.read(f.name); {
 	case f.matches(r):
-		f.checkFence("The interrupted write has removed or lowered the saved token. Never save a lower token, even for a moment.")
+		f.checkFence("The interrupted write has removed or lowered the saved token. Never save a lower token, even for a moment. " +
+			"Do not overwrite the token's file in place, because a crash can leave that file empty.")
 	case after.matches(r):
 		f.record(interrupted)
 		f.checkFence("After the crash, the store has bob's value but not the token that wrote it, so alice could overwrite it with a lower token. " +

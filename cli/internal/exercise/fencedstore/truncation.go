@@ -14,13 +14,10 @@ import (
 func crashAtTruncation(t *trial, f *file) (crashes int) {
 	const mostWrites, mostCrashes = 100, 10
 	for writes := 0; writes < mostWrites && crashes < mostCrashes; writes++ {
-		path, before := largestFile(t.dir)
-		if before == nil {
-			break
-		}
+		before := listFiles(t.dir)
 		w := nextLongWrite(f)
 		c := t.send(w.request())
-		if shrinksDuring(c, path, before.Size()) {
+		if path := before.awaitShrinking(c); path != "" {
 			t.store.Kill()
 			t.note("%s, and the file %s on the disk becomes shorter", w, filepath.Base(path))
 			checkRecovery(t, f, w)
@@ -30,44 +27,58 @@ func crashAtTruncation(t *trial, f *file) (crashes int) {
 		}
 		t.forget()
 		t.finishWrite(c, f, w)
-		if !overwritten(path, before) {
+		if !mayOverwrite(before, listFiles(t.dir)) {
 			break
 		}
 	}
 	return crashes
 }
 
-// largestFile returns the largest file below dir. If there is no file, largest is nil.
-func largestFile(dir string) (path string, largest fs.FileInfo) {
+// listing describes the files below a directory at one moment, by path.
+type listing map[string]fs.FileInfo
+
+func listFiles(dir string) listing {
+	l := make(listing)
 	// The function ignores errors, because the store may remove a file at any time.
-	_ = filepath.Walk(dir, func(name string, info fs.FileInfo, err error) error {
-		if err != nil || info.IsDir() {
-			return nil
-		}
-		if largest == nil || info.Size() > largest.Size() {
-			path, largest = name, info
+	_ = filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err == nil && !info.IsDir() {
+			l[path] = info
 		}
 		return nil
 	})
-	return path, largest
+	return l
 }
 
-// shrinksDuring reports whether a file falls below size before the call has finished.
-func shrinksDuring(c *call, path string, size int64) bool {
+// awaitShrinking returns the path of a file that becomes shorter before the call has finished, or "".
+func (l listing) awaitShrinking(c *call) string {
 	for begun := time.Now(); !c.finished() && time.Since(begun) < time.Second; {
-		if info, err := os.Stat(path); err == nil && info.Size() < size {
-			return true
+		for path, before := range l {
+			if now, err := os.Stat(path); err == nil && now.Size() < before.Size() {
+				return path
+			}
 		}
 		runtime.Gosched() // timers are too coarse
 	}
-	return false
+	return ""
 }
 
-// overwritten reports whether a write has neither replaced a file nor appended its value to it.
-func overwritten(path string, before fs.FileInfo) bool {
-	after, err := os.Stat(path)
-	if err != nil || !os.SameFile(before, after) {
+func (l listing) size() (total int64) {
+	for _, info := range l {
+		total += info.Size()
+	}
+	return total
+}
+
+// mayOverwrite reports whether a write has neither kept the old value, as a log does, nor replaced
+// every file that has content.
+func mayOverwrite(before, after listing) bool {
+	if after.size()-before.size() >= int64(len(longValue(0))) {
 		return false
 	}
-	return after.Size()-before.Size() < int64(len(longValue(0)))
+	for path, info := range before {
+		if info.Size() > 0 && os.SameFile(info, after[path]) {
+			return true
+		}
+	}
+	return false
 }
