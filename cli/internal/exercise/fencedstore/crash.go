@@ -79,7 +79,8 @@ func checkRecovery(t *trial, f *file, interrupted write) {
 	case r.status == http.StatusOK && r.body == interrupted.value:
 		t.fail(ruleDurable, "A stale write has replaced a write that the store had acknowledged.", rejectedWrite)
 	case r.status == http.StatusOK && isLongValue(r.body):
-		t.fail(ruleDurable, "The store has lost a write that it had acknowledged.", "It responds before the value is on the disk.")
+		t.fail(ruleDurable, "The store has lost a write that it had acknowledged.",
+			"Either the store responds before the value is on the disk, or it appends to a log that an earlier crash has left with an incomplete record.")
 	default:
 		t.fail(ruleDurable, "The file is neither in its old state nor in its new state.", halfWritten)
 	}
