@@ -39,10 +39,14 @@ type point struct {
 
 const beforeLoad, beforeSave = "before it loads", "before it saves"
 
-// counts reports whether the point with the given line is counted. The point before a load never is,
-// to save time: after the load, the request holds the same locks and has changed nothing.
-func (p point) counts(where string) bool {
-	return strings.HasPrefix(where, p.prefix) && !strings.HasPrefix(where, beforeLoad)
+// counts reports whether the point with the given line is counted. To save time, a write is not paused
+// before a load: after the load, it holds the same locks and has changed nothing. A read is paused
+// there, because a write may remove the file that the read has chosen.
+func (p point) counts(op operation, where string) bool {
+	if _, isWrite := op.(write); isWrite && strings.HasPrefix(where, beforeLoad) {
+		return false
+	}
+	return strings.HasPrefix(where, p.prefix)
 }
 
 // enablePoints makes the store wait at every pause point, until disable is called.
@@ -72,7 +76,7 @@ func (t *trial) pauseAt(p point, op operation, meanwhile func(points net.Listene
 		if conn == nil {
 			break
 		}
-		if p.counts(where) {
+		if p.counts(op, where) {
 			p.number--
 		}
 		if p.number < 0 {
