@@ -32,9 +32,11 @@ func concurrent(t *trial) {
 
 	// A gap without a call of the Disk cannot be held open, so the check also tries many different timings.
 	// A store without pause points has used little time so far, and gets the most rounds.
+	budget := max(4*time.Second-time.Since(begun), 2*time.Second)
+	deadline := time.Now().Add(budget)
 	random := rand.New(rand.NewPCG(t.job.Seed, 0))
 	const fewest, most = 40, 600
-	for round := 0; round < fewest || round < most && time.Since(begun) < 4*time.Second; round++ {
+	for round := 0; round < fewest || round < most && time.Now().Before(deadline); round++ {
 		token := uint64(100 + 10*round)
 		alice, bob := write{"alice", report, token, longValue(token)}, write{"bob", report, token + 3, "bob's page"}
 		if round%2 == 1 {
