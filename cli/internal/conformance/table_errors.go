@@ -13,6 +13,7 @@ const briefTimeout = time.Second
 // failedCalls has one row for each sequence of results.
 func failedCalls(op string) func(*table) {
 	return func(t *table) {
+		t.disableKeepAlives()
 		t.open(briefTimeout)
 		sequences := [][]rule{{}, {silence}, {t.redirect, t.redirect}, {t.redirect, silence}, {unavailable, broken, unavailable}}
 		for _, result := range promptFailures {

@@ -140,8 +140,8 @@ func gated(result rule, gate <-chan struct{}) rule {
 func (t *table) closePorts(c call) {
 	t.story.Notef("fault", "all nodes refuse new connections")
 	t.record(Incident{Kind: PortsClosed, Lease: c.name})
+	t.disableKeepAlives()
 	for _, p := range t.network.proxies {
-		p.server.SetKeepAlivesEnabled(false)
 		p.listener.Close()
 		if !t.poll(startTimeout, p.refuses) { // see cluster.kill
 			t.abortf("the port %s is still open", p.address)
@@ -155,5 +155,14 @@ func (t *table) openPorts() {
 	for _, p := range t.network.proxies {
 		p.close()
 		t.must(p.reopen(), "reopen a port")
+	}
+	t.disableKeepAlives()
+}
+
+// disableKeepAlives closes each connection after one response. A client that kept an idle connection
+// across closePorts would see that connection break, and would be right to report OutcomeUnknown.
+func (t *table) disableKeepAlives() {
+	for _, p := range t.network.proxies {
+		p.server.SetKeepAlivesEnabled(false)
 	}
 }
