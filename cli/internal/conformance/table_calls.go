@@ -109,7 +109,7 @@ func (t *table) recoverableFailures() []rule {
 func retriedCalls(t *table) {
 	t.open(DefaultTimeout)
 	for _, op := range programCalls {
-		for _, failure := range append(t.recoverableFailures(), inOrder(silence)) {
+		for _, failure := range append(t.recoverableFailures(), inOrder(silence), inOrder(t.redirect, silence)) {
 			c := t.prepare(op)
 			t.intercept(c.subject, failure)
 			t.mustSucceed(c, t.begin(c))

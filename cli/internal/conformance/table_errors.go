@@ -15,7 +15,9 @@ func failedCalls(op string) func(*table) {
 	return func(t *table) {
 		t.disableKeepAlives()
 		t.open(briefTimeout)
-		sequences := [][]rule{{}, {silence}, {t.redirect, t.redirect}, {t.redirect, silence}, {unavailable, broken, unavailable}}
+		sequences := [][]rule{
+			{}, {silence}, {t.redirect, t.redirect}, {t.redirect, silence}, {broken, t.redirect}, {unavailable, broken, unavailable},
+		}
 		for _, result := range promptFailures {
 			sequences = append(sequences, []rule{result})
 		}

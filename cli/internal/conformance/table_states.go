@@ -179,7 +179,7 @@ func (t *table) holdUntilUncertain() grant {
 // attempt begins to hang just before the deadline. cutOff checks that no state begins too late.
 func stateTimes(t *table) {
 	const ttl = 2 * shortTTL
-	t.open(DefaultTimeout)
+	t.open(3 * time.Second) // the retries of a renewal must outlast the client's timeout
 	t.mustCountFirstRenewal()
 
 	called := time.Now()

@@ -54,7 +54,7 @@ func (c failedCase) failedRow() (rule int, explanation string) {
 		}
 	case "state-times":
 		if c.Violation == conformance.GaveUp {
-			return ruleRetry, "Your client gave up the lease before its deadline. Check that the deadline is 95% of the TTL (rule 7), and that a renewal is retried until then, however many attempts fail."
+			return ruleRetry, "Your client gave up the lease before its deadline. Check that the deadline is 95% of the TTL (rule 7), and that a renewal is retried until then, however many attempts fail. The client's timeout does not limit a renewal."
 		}
 	}
 	return 0, ""
@@ -109,7 +109,7 @@ func (c failedCase) notRetried(a conformance.Attempt) (int, string) {
 	case attempts[len(attempts)-1].Status != 0:
 		return 0, "" // the retry reached the node
 	case a.Lost && c.waited(a) > conformance.DefaultTimeout*3/4:
-		return ruleTimeout, fmt.Sprintf("One attempt of the %s waited %s, which left no time for another. Limit each attempt to 2 s, however long the TTL is.", nouns[a.Op], seconds(c.waited(a)))
+		return ruleTimeout, fmt.Sprintf("One attempt of the %s waited %s, which left no time for another. Limit each attempt to 2 s, however long the TTL is, and also when it follows a redirect.", nouns[a.Op], seconds(c.waited(a)))
 	case a.Forgery.Status == http.StatusTemporaryRedirect:
 		return ruleRetry, "The node in Location responded with another 307, which happens when the leader changes. Follow that redirect too, or retry at the next node."
 	case len(filter(attempts, interfered)) > 1:
