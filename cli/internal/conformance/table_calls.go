@@ -46,7 +46,8 @@ func unconfirmedRenewals(t *table) {
 	t.open(DefaultTimeout)
 	var grants []grant
 	results := make(map[subject]rule)
-	for _, result := range slices.Concat(unfitResults("renew"), promptFailures, []rule{t.redirect, invalid, taken}) {
+	// The first lease gets no response at all, so a state that is always late is not blamed on a result.
+	for _, result := range slices.Concat([]rule{silence}, unfitResults("renew"), promptFailures, []rule{t.redirect, invalid, taken}) {
 		g := t.hold(ttl)
 		grants = append(grants, g)
 		results[g.renewals()] = result

@@ -107,6 +107,7 @@ func (c failedCase) hangs() (int, string) {
 		op = "release"
 	}
 	attempts := c.sent(op)
+	_, outage := c.incident(conformance.PortsClosed)
 	switch {
 	case op == "state" && slices.ContainsFunc(c.attempts, func(a conformance.Attempt) bool { return a.Ended == 0 || a.Ended > (c.lastCall().At+c.Took)/2 }):
 		return ruleClock, "Reading the state did not return within 20 s, while your client was sending requests or waiting for a response. " + lockDuringRequest
@@ -124,8 +125,8 @@ func (c failedCase) hangs() (int, string) {
 			return ruleRefusal, fmt.Sprintf("Your client keeps repeating the %s, although the leader has refused it. A refusal is the result of the call, so return it immediately.", op)
 		}
 		return ruleGiveUp, fmt.Sprintf("Your client retries the %s without end. Stop when the client's timeout has passed since the call began.", op)
-	case c.Scenario.Name == "no-server":
-		return ruleGiveUp, "All nodes were down, and the acquire did not return within 20 s. Stop retrying when the client's timeout has passed since the call began."
+	case c.Scenario.Name == "no-server" || outage:
+		return ruleGiveUp, fmt.Sprintf("All nodes refused connections, and the %s did not return within 20 s. Stop retrying when the client's timeout has passed since the call began.", op)
 	}
 	return 0, fmt.Sprintf("The %s did not return within 20 s, and it was not waiting for a node. Look for an endless loop, a long sleep, or a lock that is taken twice.", op)
 }

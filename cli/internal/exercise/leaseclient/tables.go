@@ -77,8 +77,8 @@ func result(a conformance.Attempt) string {
 
 func (c failedCase) falseSuccess() (int, string) {
 	forced := filter(c.attempts, interfered)
-	if len(forced) == 0 {
-		return ruleClock, "No renewal of this lease was confirmed for half of its TTL, but it was still held. Each lease needs a start of its own."
+	if len(forced) == 0 || forced[0].Lost && !forced[0].Broken {
+		return ruleClock, "No renewal of this lease was confirmed for half of its TTL, but it was still held. Compute the state from this lease's own start and TTL, and move the start only after a 200 that fits."
 	}
 	a := forced[0]
 	if a.Forgery.Status != http.StatusOK {
