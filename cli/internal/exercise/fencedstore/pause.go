@@ -37,7 +37,7 @@ type point struct {
 	prefix string // only the points whose line begins with the prefix are counted
 }
 
-const beforeLoad, beforeSave = "before it loads", "before it saves"
+const beforeLoad, beforeSave, afterSave = "before it loads", "before it saves", "after it has saved"
 
 // counts reports whether the point with the given line is counted. To save time, a write is not paused
 // before a load: after the load, it holds the same locks and has changed nothing. A read is paused

@@ -24,9 +24,11 @@ func concurrent(t *trial) {
 	// The first write keeps the lock busy, so that the other two get as far as they can without it.
 	pausedAtDisk(t, overlap{highest: 2, writes: []write{alice, bob, alice}})
 	pausedAtDisk(t, overlap{highest: 2, writes: []write{alice, alice, bob}})
+	pausedBesideOtherFile(t)
 
 	readDuringWrite(t, staleWrite)
 	readDuringWrite(t, createWrite)
+	readDuringWrite(t, higherWrite)
 	writeDuringRead(t, t.newFile)
 	writeDuringRead(t, func() *file { return t.newFileAt(alice.token) })
 
@@ -98,6 +100,25 @@ func pausedAtDisk(t *trial, o overlap) {
 			return
 		}
 		t.awaitOverlap(o.writes, append([]*call{first}, others...))
+	}
+}
+
+// pausedBesideOtherFile pauses a write after each of its saves, while another file is written.
+func pausedBesideOtherFile(t *trial) {
+	const hint = "Writes to different files share something, such as the name of a temporary file. A lock for each name does not protect what they share."
+	for n := range maxPoints {
+		f := t.newFile()
+		other := &file{t: t, name: f.name + "b"}
+		alice, bob := write{"alice", f.name, 4, "pages 1 to 2"}, write{"bob", other.name, 7, "pages 1 to 9"}
+		var fromBob *call
+		fromAlice, paused := t.pauseAt(point{n, afterSave}, alice, func(points net.Listener) { fromBob = t.sendMeanwhile(points, bob) })
+		t.finishWrite(fromAlice, f, alice)
+		if !paused {
+			return
+		}
+		t.finishWrite(fromBob, other, bob)
+		f.check(hint)
+		other.check(hint)
 	}
 }
 
