@@ -61,7 +61,7 @@ func (t *trial) stop(err error) {
 
 // fail ends the trial because the store has broken a rule. See [exercise.Failure] for the two texts.
 func (t *trial) fail(rule int, explanation, hint string) {
-	if rule <= ruleInterface && t.crashed {
+	if rule == ruleInterface && t.crashed {
 		rule, hint = ruleDurable, hint+" "+halfWritten
 	}
 	t.store.Kill() // this also waits until all its output has been read
@@ -74,7 +74,7 @@ func (t *trial) timedOut(wait machine.Period, explanation, hint string) {
 	if stall := wait.Stalled(patience); stall != "" {
 		t.stop(exercise.Inconclusive("the store did not respond in time, but " + stall))
 	}
-	t.fail(0, explanation, hint)
+	t.fail(ruleInterface, explanation, hint)
 }
 
 func (t *trial) note(format string, args ...any) {
@@ -117,7 +117,7 @@ func (t *trial) start() {
 			return
 		}
 		if t.store.Exited() {
-			t.fail(0, fmt.Sprintf("The store ended (%v) before it listened on its address.", t.store.State()), "")
+			t.fail(ruleInterface, fmt.Sprintf("The store ended (%v) before it listened on its address.", t.store.State()), "")
 		}
 		// On a busy machine, an interpreter can start so slowly that only the limit of the stage applies.
 		if time.Since(begun) > patience && wait.Busy(patience) == "" {
@@ -146,9 +146,9 @@ func (t *trial) await(c *call, what string) response {
 		t.sleep(200 * time.Millisecond) // the store may still be printing why it failed
 		t.note("%s → no valid response (%v)", what, c.err)
 		if t.store.Exited() {
-			t.fail(0, fmt.Sprintf("The store ended (%v) while it handled the request.", t.store.State()), "")
+			t.fail(ruleInterface, fmt.Sprintf("The store ended (%v) while it handled the request.", t.store.State()), "")
 		}
-		t.fail(0, "The store closed the connection without a valid HTTP response, probably because of a panic or an exception in your code.", "")
+		t.fail(ruleInterface, "The store closed the connection without a valid HTTP response, probably because of a panic or an exception in your code.", "")
 	}
 	return c.response
 }
