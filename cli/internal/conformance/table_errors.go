@@ -15,8 +15,9 @@ func failedCalls(op string) func(*table) {
 	return func(t *table) {
 		t.disableKeepAlives()
 		t.open(briefTimeout)
+		// No row has consecutive redirects, because a client may treat the second as an unknown result.
 		sequences := [][]rule{
-			{}, {silence}, {t.redirect, t.redirect}, {t.redirect, silence}, {broken, t.redirect}, {unavailable, broken, unavailable},
+			{}, {silence}, {t.redirect}, {t.redirect, silence}, {broken, t.redirect}, {unavailable, broken, unavailable},
 		}
 		for _, result := range promptFailures {
 			sequences = append(sequences, []rule{result})

@@ -18,7 +18,7 @@ func (c failedCase) failedRow() (rule int, explanation string) {
 		return c.falseSuccess()
 	case conformance.NoMargin:
 		if c.Scenario.Name == "repeated-pauses" {
-			return c.believesTooLong()
+			return ruleClock, "Alice still believed in the lease when she resumed just after its deadline. Either the deadline is later than 95% of this lease's TTL, or the state depends on a timer or on the renewal loop, which cannot run during a pause. Compare the clock with the deadline in the method that returns the state."
 		}
 	case conformance.CallFailed, conformance.NotReleased, conformance.WrongError, conformance.WrongGrant,
 		conformance.RetriedRefusal, conformance.GaveUp, conformance.NotSent, conformance.Crashed:
