@@ -167,7 +167,17 @@ func refusedRequests(t *trial) {
 	t.sideBySide(
 		keepRefusing("jobs", history.Acquire, long), keepRefusing("mail", history.Acquire, minTTL),
 		keepRefusing("backup", history.Renew, 0), keepRefusing("reports", history.Release, 0),
+		renewalAfterRefusals,
 	)
+}
+
+// renewalAfterRefusals finds a TTL that a refused acquire has stored, which only the next timer uses.
+func renewalAfterRefusals(t *trial) {
+	const hint = "The renew used the TTL of an acquire that was refused. Store a TTL only if the acquire succeeds."
+	g := t.grant("alice", "billing", short*time.Duration(t.attempt)) // See keepRefusing.
+	t.do(acquire("alice", g.to.Name, minTTL))
+	t.do(acquire("bob", g.to.Name, long))
+	t.expectExpiry(g, afterTTL(t.tell(t.renewInTime(g)), hint, hint))
 }
 
 // keepRefusing returns a script that sends all refusals of one kind until a grant expires. ttl is
