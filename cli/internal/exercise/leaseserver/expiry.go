@@ -272,8 +272,11 @@ func regularRenewals(t *trial) {
 	t.expectExpiry(g, afterTTL(latest, everyRenewal, everyRenewal))
 }
 
+// earlyRenewal sends a renew soon after both the acquire and another renew.
 func earlyRenewal(t *trial) {
 	g := t.grant("alice", "cache", medium)
-	t.sleepUntil(g.sent.Add(medium / 6))
-	t.expectExpiry(g, afterTTL(t.tell(t.renewInTime(g)), everyRenewal, everyRenewal))
+	first := t.renewInTime(g)
+	t.notef("alice", "renews %q immediately → ok", g.to.Name)
+	t.sleepUntil(first.sent.Add(medium / 6))
+	t.expectExpiry(g, afterTTL(t.tell(t.renewInTime(first)), everyRenewal, everyRenewal))
 }
