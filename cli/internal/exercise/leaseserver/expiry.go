@@ -192,6 +192,9 @@ func keepRefusing(name string, kind history.Kind, ttl time.Duration) experiment 
 		for _, f := range m.refusals() {
 			if f.kind == kind {
 				f.TTLMillis = ttl.Milliseconds()
+				if f.Token > m.current.Token {
+					f.Token += 1000 // The next token may belong to the grant of another script.
+				}
 				requests = append(requests, func() reply { return t.ask(f.request) })
 			}
 		}

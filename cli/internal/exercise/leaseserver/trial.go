@@ -98,7 +98,7 @@ func (e experiment) runOnce(ctx context.Context, job *exercise.Job, timeout time
 	t := &trial{ctx: ctx, job: job, timeout: timeout, client: newClient(), story: story.New(), period: job.Machine.Begin()}
 	t.attempt = attempt
 	t.tasks = new(sync.WaitGroup)
-	t.tokenAdvice = "Tokens must increase across all leases, and must not start again when a lease is released. " +
+	t.tokenAdvice = "Tokens must increase across all leases, and must not start again when a grant ends. " +
 		"Look for a number in the log entry that already has this property."
 	var script sync.WaitGroup
 	script.Go(func() {
