@@ -80,6 +80,11 @@ func (t *trial) expectExpiryDespite(g reply, e expiry, requests ...func() reply)
 	sent := slices.Repeat([]time.Time{g.sent}, len(requests)) // when each request was last sent
 	next := 0
 	t.checkExpiry(t.watch(g, func() reply {
+		// A slow solution cannot be read often enough beside the requests, so a repeated trial
+		// pauses them shortly before the deadline.
+		if left := time.Until(e.notBefore); t.attempt > 1 && 0 < left && left < short {
+			return t.ask(get(g.to.Name))
+		}
 		for range min(perPoll, len(requests)) {
 			r := requests[next]()
 			if r.ok() && r.to.Name == g.to.Name && r.to.kind == history.Acquire {
