@@ -81,7 +81,10 @@ var Exercise = exercise.Exercise{
 			),
 		},
 		{Name: "replay", About: "replaying the log gives the same leases", Check: directed(replayAfterExpiry)},
-		{Name: "race", About: "an expiry does not undo a renewal", Check: directed(renewalRacesExpiry, newGrantRacesExpiry, requestsBehindExpiry)},
+		{
+			Name: "race", About: "an expiry does not undo a renewal",
+			Check: directed(renewalRacesExpiry, newGrantRacesExpiry, requestsBehindExpiry, acquireOutlastsTimeout),
+		},
 		{
 			Name: "failover", About: "a new leader restarts every TTL",
 			Check: directed(leaderCrashes, leaderReturns, expiryAfterRestore, expiryFails, silentFailover),

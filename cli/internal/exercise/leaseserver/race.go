@@ -166,6 +166,27 @@ func requestsBehindExpiry(t *trial) {
 	}
 }
 
+// acquireOutlastsTimeout commits an acquire after the solution has stopped waiting for it.
+func acquireOutlastsTimeout(t *trial) {
+	const delay = 5500 * time.Millisecond // longer than the usual timeouts
+	n1, _, _ := t.begin()
+	t.writeSpare()
+	t.delayEntries()
+	q := acquire("alice", "jobs", short/2)
+	pending := t.sendLater(n1, q)
+	if !t.before(time.Now().Add(delay), func() bool { return len(pending) > 0 }) {
+		return // A solution need not have a timeout.
+	}
+	t.receive(pending)
+	t.deliverEntries()
+	t.writeSpare()
+	if g := t.ask(get(q.Name)); !g.isFree() {
+		g.to = q
+		t.awaitExpiry(g, "The acquire was committed after your method had stopped waiting for it, so the method started no timer. "+
+			"Every grant in the table needs a timer, whether or not a client has received it.")
+	}
+}
+
 // awaitExpireEntry waits until the TTL of g has passed, and gives the leader time to append an entry.
 // A solution may expire grants without an entry of their own, so the entry need not appear.
 func (t *trial) awaitExpireEntry(g reply) {
