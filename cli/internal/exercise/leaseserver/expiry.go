@@ -273,9 +273,10 @@ const everyRenewal = "Every successful renew must set the deadline to one full T
 func regularRenewals(t *trial) {
 	g := t.grant("alice", "search", short)
 	latest := g
-	for range 3 {
+	for i := range 3 {
 		t.sleepUntil(latest.sent.Add(short / 2))
-		latest = t.tell(t.renewInTime(latest))
+		latest = t.renewInTime(latest)
+		t.notef("alice", "sends renew number %d for %q → ok", i+1, g.to.Name) // A story merges equal lines.
 	}
 	t.expectExpiry(g, afterTTL(latest, everyRenewal, everyRenewal))
 }
