@@ -319,7 +319,8 @@ func (t *trial) expectSuccess(q request) reply {
 	r := t.do(q)
 	if !r.ok() {
 		t.fail(ruleCurrentToken, fmt.Sprintf("The %s had the token and the holder of the current grant, but it was refused.", q.kind),
-			"Check that your command carries the name, the holder and the token, and what Apply compares them with.")
+			"Check that your command carries the name, the holder and the token, and what Apply compares them with. "+
+				"A grant keeps its token when it is renewed.")
 	}
 	return r
 }

@@ -60,7 +60,9 @@ func otherLeases(t *trial) {
 		"which no other lease moves, and a later deadline must not keep the leader from noticing an earlier one."
 	t.begin()
 	kept := t.grant("alice", "backup", long)
-	t.sleepUntil(kept.sent.Add(short / 4))                        // Let a solution that scans the table see the grant.
+	t.grant("bob", "cache", short/4)
+	renewed := t.tell(t.renewInTime(kept))
+	t.sleepUntil(renewed.sent.Add(short / 4))                     // Let a solution that scans the table see the grant.
 	g := t.grant("alice", "jobs", short*time.Duration(t.attempt)) // See keepRefusing.
 	t.grant("alice", "mail", short/4)
 	t.notef("alice", "keeps acquiring, renewing and releasing %q", "reports")
@@ -70,7 +72,7 @@ func otherLeases(t *trial) {
 		func() reply { return t.ask(renew(other)) },
 		func() reply { return t.ask(release(other)) },
 	)
-	t.expectHeld(kept, ruleNeverEarly, "Only the grants whose own TTL has passed may expire.")
+	t.expectHeld(kept, ruleNeverEarly, "Only the grants whose own TTL has passed may expire. A renew must use the TTL of its own grant.")
 }
 
 // expectExpiryDespite is like expectExpiry, but sends the requests in rotation while it waits. If one

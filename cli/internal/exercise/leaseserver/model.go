@@ -77,7 +77,7 @@ func (m model) refusalsWith(holder string, token uint64) (both []refusal) {
 	case holder != g.Holder:
 		code = "not_holder"
 		hint = fmt.Sprintf("The token is current, but it belongs to %s, so %s's request must fail with errNotHolder. "+
-			"Your command must carry the name, the holder and the token.", g.Holder, holder)
+			"Your command must carry the holder, and Apply must compare it exactly.", g.Holder, holder)
 	default:
 		return nil
 	}
