@@ -29,10 +29,17 @@ var (
 var promptFailures = []rule{
 	unavailable,
 	broken,
-	problem(http.StatusGatewayTimeout, "outcome_unknown"),
+	outcomeUnknown,
 	always(fate{status: http.StatusInternalServerError, body: "<html>Error</html>"}),
 	always(fate{status: http.StatusNotFound, body: "<html>Not Found</html>"}),
 	unfit("name", "another/lease"),
+}
+
+// outcomeUnknown is a 504 whose body fits the request, so only its status shows that it is not a success.
+func outcomeUnknown(r request) fate {
+	f := unfit("code", "outcome_unknown")(r)
+	f.status = http.StatusGatewayTimeout
+	return f
 }
 
 // mayHaveTakenEffect reports whether the client cannot rule out that a failed attempt was applied.
