@@ -52,6 +52,7 @@ func renewalPostponesExpiry(t *trial) {
 	}
 	t.checkExpiry(s, afterTTL(renewed, early, "A grant without a renewal does expire. So either the renew stops the timer without starting "+
 		"a new one, or Apply refuses your expire command after a renewal. Check that the command has every field that Apply compares."))
+	t.expectSecondGrantToExpire("jobs") // The renewal must end with its grant.
 }
 
 // otherLeases lets a grant expire between an earlier and a later deadline, while its holder uses other leases.
@@ -60,7 +61,7 @@ func otherLeases(t *trial) {
 		"which no other lease moves, and a later deadline must not keep the leader from noticing an earlier one."
 	t.begin()
 	kept := t.grant("alice", "backup", long)
-	t.grant("bob", "cache", short/4)
+	t.grant("alice", "cache", short/4)
 	renewed := t.tell(t.renewInTime(kept))
 	t.sleepUntil(renewed.sent.Add(short / 4))                     // Let a solution that scans the table see the grant.
 	g := t.grant("alice", "jobs", short*time.Duration(t.attempt)) // See keepRefusing.
@@ -236,6 +237,8 @@ func longerAfterRelease(t *trial) {
 
 func shorterAfterRelease(t *trial) {
 	old := t.grant("alice", "mail", long)
+	// The renewal must end with its grant.
+	t.renew(old)
 	t.sleepUntil(old.sent.Add(short / 4)) // Let a solution that scans the table see the grant.
 	t.release(old)
 	t.expectSecondGrantToExpire("mail")
@@ -247,7 +250,7 @@ func againAfterExpiry(t *trial) {
 }
 
 func (t *trial) expectSecondGrantToExpire(name string) {
-	const hint = "The leader still uses what it remembered about the first grant of this lease. " + timerPerGrant
+	const hint = "The leader still uses what it remembered about the first grant of this lease, such as its timer or its latest renewal. " + timerPerGrant
 	g := t.grant("alice", name, short)
 	t.expectExpiry(g, afterTTL(g, hint, hint))
 }
