@@ -177,14 +177,27 @@ func acquireOutlastsTimeout(t *trial) {
 	if !t.before(time.Now().Add(delay), func() bool { return len(pending) > 0 }) {
 		return // A solution need not have a timeout.
 	}
-	t.receive(pending)
+	const hint = "A timeout does not withdraw the entry, which may still be committed. If your method stops waiting for Raft, return errUnknown."
+	r := t.receive(pending)
+	if r.status == 0 {
+		t.failUnusable(r)
+	}
+	if r.ok() {
+		t.fail(ruleUnknown, "n1 reported a success, although it could not know whether the acquire would be committed.", hint)
+	}
 	t.deliverEntries()
 	t.writeSpare()
-	if g := t.ask(get(q.Name)); !g.isFree() {
-		g.to = q
-		t.awaitExpiry(g, "The acquire was committed after your method had stopped waiting for it, so the method started no timer. "+
-			"Every grant in the table needs a timer, whether or not a client has received it.")
+	g := t.do(get(q.Name))
+	if g.isFree() {
+		t.excuse() // The solution may have given up before it proposed the command.
+		return
 	}
+	if r.status != http.StatusGatewayTimeout {
+		t.fail(ruleUnknown, "n1 reported that the acquire had failed, but committed it afterwards.", hint)
+	}
+	g.to = q
+	t.awaitExpiry(g, "The acquire was committed after your method had stopped waiting for it, so the method started no timer. "+
+		"Every grant in the table needs a timer, whether or not a client has received it.")
 }
 
 // awaitExpireEntry waits until the TTL of g has passed, and gives the leader time to append an entry.
