@@ -44,6 +44,9 @@ func ruleOf(kind history.Kind) int {
 	return ruleCurrentToken
 }
 
+// manyRequests is the time limit of the stages in which a slow solution needs minutes.
+const manyRequests = 10 * time.Minute
+
 // Exercise is exercise 3.
 var Exercise = exercise.Exercise{
 	Number: 3,
@@ -66,14 +69,14 @@ var Exercise = exercise.Exercise{
 	Prepare: exercise.Build,
 	Stages: []exercise.Stage{
 		{
-			Name: "grant", About: "the leader grants, renews and releases leases",
+			Name: "grant", About: "the leader grants, renews and releases leases", Limit: manyRequests,
 			Check: directed(grantLasts, everyState, concurrentAcquires, requestsBehindRelease, independentRequests),
 		},
 		{Name: "redirect", About: "followers send clients to the leader", Check: directed(redirects)},
 		{Name: "restart", About: "leases and tokens survive a restart", Check: directed(restartFromLog)},
 		{Name: "snapshot", About: "a snapshot can replace the log", Check: directed(restartFromSnapshot, restartWithoutLeases, installSnapshot)},
 		{
-			Name: "expiry", About: "a grant expires after its TTL, and not before",
+			Name: "expiry", About: "a grant expires after its TTL, and not before", Limit: manyRequests,
 			Check: directed(
 				plainExpiry, renewalPostponesExpiry, otherLeases, manyExpiries,
 				unobservedExpiry(acquireSame), unobservedExpiry(renew), unobservedExpiry(release),
@@ -87,14 +90,14 @@ var Exercise = exercise.Exercise{
 		},
 		{
 			Name: "failover", About: "a new leader restarts every TTL",
-			Check: directed(leaderCrashes, leaderReturns, expiryAfterRestore, expiryFails, silentFailover),
+			Check: directed(leaderCrashes, renewalBeforeCrash, renewalAfterCrash, leaderReturns, expiryAfterRestore, expiryFails, silentFailover),
 		},
 		{
 			Name: "unknown", About: "a deposed leader admits that it does not know the outcome",
 			Check: directed(unknownOutcome(acquireAnother), unknownOutcome(release), unknownOutcome(renew), unknownOutcome(getSame)),
 		},
 		{
-			Name: "reads", About: "no response comes from an outdated table", Limit: 10 * time.Minute,
+			Name: "reads", About: "no response comes from an outdated table", Limit: manyRequests,
 			Check: directed(
 				forEachCase(askDeposedLeader), forEachCase(askNewLeader), forEachCase(askWithLateAcknowledgement),
 				forEachCase(askNodeWithoutLeader), forEachCase(askBehindEarlierRead),

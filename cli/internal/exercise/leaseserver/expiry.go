@@ -154,7 +154,7 @@ func manyExpiries(t *trial) {
 	if !t.before(time.Now().Add(grace), allFree) {
 		t.tell(r)
 		t.failLate(sample[0], "A few grants expire on time, so the expiries pile up or get lost. In each pass, the leader must "+
-			"end every grant whose deadline has passed, without a pause between them.")
+			"end every grant whose deadline has passed, without a pause between them, and must keep the other deadlines.")
 	}
 }
 
@@ -172,7 +172,7 @@ func unobservedExpiry(build func(g reply) request) experiment {
 // refusedRequests shows that no refusal moves a deadline.
 func refusedRequests(t *trial) {
 	t.begin()
-	t.sideBySide(
+	t.independently(
 		keepRefusing("jobs", history.Acquire, long), keepRefusing("mail", history.Acquire, minTTL),
 		keepRefusing("backup", history.Renew, 0), keepRefusing("reports", history.Release, 0),
 		renewalAfterRefusals,
@@ -218,7 +218,7 @@ func keepRefusing(name string, kind history.Kind, ttl time.Duration) experiment 
 // successfulRequests shows that the deadline follows from the latest acquire or renew alone.
 func successfulRequests(t *trial) {
 	t.begin()
-	t.sideBySide(longerAfterRelease, shorterAfterRelease, againAfterExpiry, mediumTTL, surplusRenewals, regularRenewals, earlyRenewal)
+	t.independently(longerAfterRelease, shorterAfterRelease, againAfterExpiry, mediumTTL, surplusRenewals, regularRenewals, earlyRenewal)
 }
 
 const timerPerGrant = "A timer must belong to one grant, not only to the name of the lease or to its holder."

@@ -7,46 +7,68 @@ import "time"
 const noInheritedTimers = "Grants do expire without a failover, so the new leader starts no timers for the grants that it inherits. " +
 	"When a node becomes the leader, it must start a timer for every lease in the table, including leases that are granted by entries that it applies later."
 
-// leaderCrashes leaves the cluster without a leader until the old deadlines have passed. One grant
-// is never renewed, one is renewed before the failover, and one after it.
+// leaderCrashes lets the new leader inherit several grants that were never renewed.
 func leaderCrashes(t *trial) {
-	n1, _, _ := t.begin()
-	plain, renewedBefore, renewedAfter := t.grant("alice", "jobs", short), t.grant("bob", "mail", short), t.grant("bob", "backup", short)
-	latest := t.tell(t.renewInTime(renewedBefore))
+	t.begin()
+	grants := []reply{t.grant("alice", "jobs", short), t.grant("bob", "mail", short), t.grant("bob", "backup", short)}
+	e := t.crashLeader(grants...)
+	t.sleepUntil(e.notBefore.Add(-short * 3 / 4))
+	for _, g := range grants[1:] {
+		if r := t.do(get(g.to.Name)); r.isFree() {
+			t.checkNotEarly(g, r, e)
+		}
+	}
+	t.expectExpiry(grants[0], e)
+	for _, g := range grants[1:] {
+		t.awaitExpiry(g, noInheritedTimers)
+	}
+}
+
+func renewalBeforeCrash(t *trial) {
+	t.begin()
+	g := t.grant("alice", "jobs", short)
+	t.expectExpiry(g, t.crashLeader(t.tell(t.renewInTime(g))))
+}
+
+func renewalAfterCrash(t *trial) {
+	t.begin()
+	g := t.grant("alice", "jobs", short)
+	e := t.crashLeader(g)
+	t.sleepUntil(e.notBefore.Add(-short / 2))
+	renewed := t.do(renew(g))
+	if !renewed.ok() {
+		t.checkNotEarly(g, renewed, e)
+		t.inconclusive("a renew could not be sent in time")
+	}
+	const hint = "A renew must also restart the timer of a grant that the leader has inherited."
+	t.expectExpiry(g, afterTTL(renewed, hint, hint))
+}
+
+// crashLeader leaves the cluster without a leader until the old deadlines have passed, and returns
+// the expiry under the next leader. It takes the responses that started the TTLs, oldest first.
+func (t *trial) crashLeader(started ...reply) expiry {
+	old, latest := t.leader, started[len(started)-1]
 	t.awaitReplication()
-	t.kill(n1)
-	t.beforeDeadline(plain)
-	t.notef(n1, "is killed; without a leader, nobody can renew")
+	t.kill(old)
+	t.beforeDeadline(started[0])
+	t.notef(old, "is killed; without a leader, nobody can renew")
 	t.sleepUntil(latest.sent.Add(short / 4))
 	candidate := t.successor()
 	t.network.hold(touching(candidate))
 	t.startElection(candidate)
 	t.notef(candidate, "becomes a candidate, but the network delays its requests for votes")
 	t.sleepUntil(latest.deadline())
-	e := expiry{
-		time.Now().Add(short), ruleFailover,
-		"The new leader does not restart the TTLs of all grants: it uses a deadline from before its election, or treats a missing " +
-			"deadline as one that has passed. It must count a full TTL from the time at which it became the leader, not a candidate.",
-		noInheritedTimers,
-	}
+	notBefore := time.Now().Add(short)
 	t.network.heal()
 	t.awaitElection(candidate)
 	t.notef(candidate, "is elected leader")
 	t.writeSpare()
-	t.sideBySide(
-		func(t *trial) { t.expectExpiry(plain, e) },
-		func(t *trial) { t.expectExpiry(renewedBefore, e) },
-		func(t *trial) {
-			t.sleepUntil(e.notBefore.Add(-short / 2))
-			renewed := t.do(renew(renewedAfter))
-			if !renewed.ok() {
-				t.checkNotEarly(renewedAfter, renewed, e)
-				t.inconclusive("a renew could not be sent in time")
-			}
-			const hint = "A renew must also restart the timer of a grant that the leader has inherited."
-			t.expectExpiry(renewedAfter, afterTTL(renewed, hint, hint))
-		},
-	)
+	return expiry{
+		notBefore, ruleFailover,
+		"The new leader does not restart the TTLs of all grants: it uses a deadline from before its election, or treats a missing " +
+			"deadline as one that has passed. It must count a full TTL from the time at which it became the leader, not a candidate.",
+		noInheritedTimers,
+	}
 }
 
 // leaderReturns elects a node that still has the timers of its earlier term.

@@ -136,6 +136,18 @@ func (t *trial) sideBySide(scripts ...experiment) {
 	}
 }
 
+// independently runs scripts side by side to save time. A slow solution cannot serve them all at the
+// same time, so a repeated trial runs them one after another.
+func (t *trial) independently(scripts ...experiment) {
+	if t.attempt == 1 {
+		t.sideBySide(scripts...)
+		return
+	}
+	for _, script := range scripts {
+		t.sideBySide(script)
+	}
+}
+
 // stop ends the experiment with an outcome.
 func (t *trial) stop(err error) {
 	t.err = err
