@@ -301,7 +301,7 @@ func (c failedCase) believesTooLong() (int, string) {
 	switch c.Scenario.Name {
 	case "revoke":
 		return ruleGone, "Your client called the callback after the 410, but did not change the state. Set the state to lost first."
-	case "paused-client", "repeated-pauses":
+	case "paused-client":
 		return ruleClock, "Your state depends on a timer or on the renewal loop, and neither ran while the process was paused. Compare the clock with the deadline, which is 95% of this lease's TTL, in the method that returns the state."
 	case "unconfirmed-release":
 		return ruleRelease, "Your client keeps the lease until its release is confirmed, but a release can take effect without a response. Set the state to released before you send the request."
