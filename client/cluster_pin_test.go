@@ -217,16 +217,6 @@ func TestLease_Release_DoesNotReachAnotherCluster(t *testing.T) {
 	}
 }
 
-// slowBy delays each response of an endpoint.
-func slowBy(d time.Duration, e endpoint) endpoint {
-	return func(r *http.Request) (*http.Response, error) {
-		if !sleep(r.Context(), d) {
-			return nil, r.Context().Err()
-		}
-		return e(r)
-	}
-}
-
 // The first server belongs to another cluster and grants the lease. The attempt times out before the
 // majority of the servers has reported its cluster.
 func TestClient_AttemptEndsDuringTheVote_AcceptsNoOtherCluster(t *testing.T) {
@@ -406,10 +396,7 @@ func TestClient_NodeOfAnotherCluster_IsIgnoredWhileAMemberIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, other := newGrants(), newGrants()
 		other.cluster = "c2"
-		slow := func(r *http.Request) (*http.Response, error) {
-			time.Sleep(100 * time.Millisecond)
-			return inCluster("c1", withStatus("c1", ours.RoundTrip))(r)
-		}
+		slow := slowBy(100*time.Millisecond, inCluster("c1", withStatus("c1", ours.RoundTrip)))
 		c := clientOf(t, map[string]endpoint{
 			"a:1": refuse, "b:2": slow, "c:3": slow, "d:4": inCluster("c2", withStatus("c2", other.RoundTrip)),
 		}, "d:4", "a:1", "b:2", "c:3")

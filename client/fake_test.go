@@ -155,6 +155,18 @@ func hang(r *http.Request) (*http.Response, error) {
 	return nil, r.Context().Err()
 }
 
+// slowBy delays each response of an endpoint, and ends early if the request is cancelled. An endpoint
+// that delays all paths must use it instead of time.Sleep: Close cancels the client's background
+// requests without waiting for them, and a bubble fails if it ends while a goroutine sleeps.
+func slowBy(d time.Duration, e endpoint) endpoint {
+	return func(r *http.Request) (*http.Response, error) {
+		if !sleep(r.Context(), d) {
+			return nil, r.Context().Err()
+		}
+		return e(r)
+	}
+}
+
 func respond(status int, body string) func(*http.Request) (*http.Response, error) {
 	return func(*http.Request) (*http.Response, error) {
 		return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil

@@ -303,13 +303,12 @@ func TestAPI_FollowsARedirectToAnIPv6Zone(t *testing.T) {
 func TestAPI_SetKey_KeepsLeasesAndRequestsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, rotation := newGrants(), time.Now().Add(5*time.Second)
-		node := func(r *http.Request) (*http.Response, error) {
-			time.Sleep(100 * time.Millisecond)
+		node := slowBy(100*time.Millisecond, func(r *http.Request) (*http.Response, error) {
 			if (r.Header.Get(wire.KeyHeader) == "new") != time.Now().After(rotation) {
 				return reply(wire.Problem{Status: 401, Code: "unauthenticated"})
 			}
 			return g.RoundTrip(r)
-		}
+		})
 		c, err := New(Config{Servers: []string{"a:1"}, Key: "old", HTTPClient: &http.Client{Transport: network{"a:1": node}}})
 		if err != nil {
 			t.Fatal(err)
