@@ -1,12 +1,15 @@
 package scripts_test
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 )
 
 var (
@@ -14,28 +17,45 @@ var (
 	number    = regexp.MustCompile(`[0-9]+`)
 )
 
+func collapseSpaces(text string) string { return strings.Join(strings.Fields(text), " ") }
+
 // outline returns a text without the parts that differ between runs: numbers and white space.
-func outline(text string) string {
-	return number.ReplaceAllString(strings.Join(strings.Fields(text), " "), "0")
-}
+func outline(text string) string { return number.ReplaceAllString(collapseSpaces(text), "0") }
 
 func TestReadme_PrintsWhatThePageShows(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts five nodes and waits for two elections")
 	}
-	followPage(t, "../README.md")
+	followPage(t, "../README.md", outline)
 }
 
 func TestTour_PrintsWhatThePageShows(t *testing.T) {
 	if testing.Short() {
-		t.Skip("starts three nodes and waits for an expiry")
+		t.Skip("starts five nodes and waits for an expiry and an outage")
 	}
-	followPage(t, "../docs/tour.md")
+	output := followPage(t, "../docs/tour.md", collapseSpaces)
+
+	// Two answers depend on numbers that the page leaves out.
+	var alice, bob int
+	tokens := regexp.MustCompile(`alice has token \d+, and bob has token \d+`).FindString(output)
+	if _, err := fmt.Sscanf(tokens, "alice has token %d, and bob has token %d", &alice, &bob); err != nil || bob <= alice+1 {
+		t.Errorf("the tour printed %q (%v), want tokens that differ by more than 1", tokens, err)
+	}
+	times := regexp.MustCompile(`(?s)killed n.*?1h0m0s +(\S+) +0 +(\S+) ago +never`).FindStringSubmatch(output)
+	if times == nil {
+		t.Fatalf("the tour lists no lease after the failover:\n%s", output)
+	}
+	remaining, err1 := time.ParseDuration(times[1])
+	age, err2 := time.ParseDuration(times[2])
+	const shortestElection = 300 * time.Millisecond
+	if err := errors.Join(err1, err2); err != nil || age+remaining < time.Hour+shortestElection {
+		t.Errorf("after the failover, a grant of one hour is %s old and has %s left (%v), want a restarted TTL", times[2], times[1], err)
+	}
 }
 
-// followPage runs the sh blocks of a page in one shell. Each text block must appear in the output
-// of the preceding sh block, where "…" matches any text.
-func followPage(t *testing.T, file string) {
+// followPage runs the sh blocks of a page in one shell, and returns their output. Each text block must
+// appear in the output of the preceding sh block, where "…" matches any text. Both are normalized first.
+func followPage(t *testing.T, file string, normalize func(string) string) string {
 	t.Helper()
 	page, err := os.ReadFile(file)
 	if err != nil {
@@ -69,14 +89,15 @@ func followPage(t *testing.T, file string) {
 			outputs = outputs[1:]
 			continue
 		}
-		rest, found := outline(outputs[0]), false
+		rest, found := normalize(outputs[0]), false
 		for part := range strings.SplitSeq(block[2], "…") {
-			if _, rest, found = strings.Cut(rest, outline(part)); !found {
+			if _, rest, found = strings.Cut(rest, normalize(part)); !found {
 				t.Errorf("the page shows:\n%s\nbut the output is:%s", block[2], outputs[0])
 				break
 			}
 		}
 	}
+	return r.text
 }
 
 func TestDemo_PausesOnlyAtATerminal(t *testing.T) {

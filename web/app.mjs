@@ -71,6 +71,9 @@ export class App {
   /** When the user last moved the pointer or pressed a key. */
   attendedAt = performance.now();
 
+  /** Whether the tour takes the place of the guided scenarios. */
+  get isTouring() { return Boolean(this.tour?.isOpen) && !this.run && !this.cluster.manual; }
+
   /** Starts the background work. */
   start() {
     this.poller.run();

@@ -18,7 +18,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-var screenshots = flag.String("screenshots", "", "save a screenshot of each failed test, and of each step of a scenario in manual mode, in this `directory`")
+var screenshots = flag.String("screenshots", "", "save a screenshot of each failed test, and of each step of the tour and of a scenario in manual mode, in this `directory`")
 
 // A page is the only tab of its own browser. Its methods fail the test if they do not succeed.
 //

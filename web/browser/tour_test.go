@@ -3,30 +3,56 @@ package browser_test
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/chromedp/chromedp/kb"
 )
 
-var commandsAndOutput = regexp.MustCompile("(?s)```sh\n(.*?)```\n(?:```text\n(.*?)```)?")
+var (
+	localPart         = regexp.MustCompile(`(?s)<!-- local -->.*?<!-- /local -->`)
+	commandsAndOutput = regexp.MustCompile("(?s)```sh\n(.*?)```\n(?:\n<details>[^\n]*\n\n)?(?:```text\n(.*?)```)?")
+	viewLink          = regexp.MustCompile(`8100/#(\w+)`)
+)
 
-var anyNumber = regexp.MustCompile(`[0-9]+`)
+func collapseSpaces(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// outline returns a text without the parts that differ between runs: numbers and white space.
-func outline(text string) string {
-	return anyNumber.ReplaceAllString(strings.Join(strings.Fields(text), " "), "0")
-}
-
-// section returns the Markdown between two headings of a file.
-func section(t *testing.T, file, from, before string) string {
+// tourSteps returns the Markdown of each step that the playground shows.
+func tourSteps(t *testing.T) []string {
 	t.Helper()
-	page, err := os.ReadFile(file)
+	page, err := os.ReadFile("../../docs/tour.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, text, _ := strings.Cut(string(page), from)
-	text, _, _ = strings.Cut(text, before)
-	return text
+	return strings.Split(localPart.ReplaceAllString(string(page), ""), "\n## ")
+}
+
+// openTour opens the tour in the page of a small laptop, and turns to the step with the title.
+func openTour(t *testing.T, title string) *page {
+	t.Helper()
+	p := visitPlayground(t, "?tour")
+	p.resize(1366, 680)
+	p.turnTo("Next", title)
+	return p
+}
+
+// turnTo clicks Next or Back until the tour shows the step with the title.
+func (p *page) turnTo(button, title string) {
+	p.t.Helper()
+	for p.texts("#tour h3")[0] != title {
+		p.clickIn("#tour", button)
+	}
+}
+
+// runInstead edits the first block of the step, and runs another line in its place.
+func (p *page) runInstead(line string) {
+	p.t.Helper()
+	p.clickOn(".commands button:last-child")
+	p.waitFor("document.activeElement.matches('textarea')")
+	eval[bool](p, "document.activeElement.select(), true")
+	p.press(line + "\r")
 }
 
 // compareOutput waits until the terminal is idle, and compares its latest output with a text in which "…"
@@ -35,79 +61,146 @@ func (p *page) compareOutput(want string) error {
 	p.t.Helper()
 	p.waitForNoText("#terminal .head", "Stop")
 	got := strings.Join(p.texts("#terminal pre:not(.typed, :has(~ .typed))"), " ")
-	rest, found := outline(got), false
+	rest, found := got, false
 	for part := range strings.SplitSeq(want, "…") {
-		if _, rest, found = strings.Cut(rest, outline(part)); !found {
+		if _, rest, found = strings.Cut(rest, collapseSpaces(part)); !found {
 			return fmt.Errorf("the manual shows:\n%s\nbut the output is: %s", want, got)
 		}
 	}
 	return nil
 }
 
-// mayRepeat reports whether a busy machine explains a mismatch, and the commands have changed nothing. A watch
-// can be killed before it prints, a follower's log can lag, and curl can arrive during an unplanned election.
-func mayRepeat(commands string, mismatch error) bool {
-	isRead := strings.Contains(commands, "watch") || strings.Contains(commands, "/v1/log")
-	return isRead || strings.Contains(mismatch.Error(), `"code":"no_leader"`)
+// checkUncovered waits until the elements that match a selector lie between the top of the page and the terminal.
+func (p *page) checkUncovered(selector string) {
+	p.t.Helper()
+	p.waitFor(`((boxes, terminal) => boxes.length > 0 && boxes.every(({ top, bottom }) => top >= 0 && bottom <= terminal.top + 1))(
+		[...document.querySelectorAll(%s)].map((e) => e.getBoundingClientRect()), document.querySelector('#terminal section').getBoundingClientRect())`, selector)
+}
+
+func (p *page) saveTourPicture(step int, moment string) {
+	p.t.Helper()
+	if *screenshots != "" {
+		p.waitForFrame()
+		p.screenshot(filepath.Join(*screenshots, fmt.Sprintf("tour-%02d-%s.png", step, moment)))
+	}
+}
+
+// pressButton reaches a button with the Tab key, and presses Enter.
+func (p *page) pressButton(selector string) {
+	p.t.Helper()
+	p.tabTo(selector)
+	p.press(kb.Enter)
+}
+
+// takeStep runs the commands of a step with the keyboard alone, and always predicts the first answer.
+func (p *page) takeStep(step string) {
+	p.t.Helper()
+	for _, block := range commandsAndOutput.FindAllStringSubmatch(step, -1) {
+		commands, want := collapseSpaces(block[1]), block[2]
+		if len(p.texts(".question .skip")) > 0 {
+			p.pressButton(".question .btn")
+		}
+		p.waitFor("document.querySelector('.commands .main').closest('.commands') === document.querySelector('#tour article').lastElementChild")
+		eval[bool](p, "document.querySelector('.commands .main').id = 'run', true")
+		eventually(p.t, func() error {
+			p.pressButton("#run")
+			p.waitForText("#terminal .typed", commands)
+			err := p.compareOutput(want)
+			// On a busy machine, curl can arrive during an unplanned election. It has then changed nothing.
+			if err != nil && !strings.Contains(err.Error(), `"code":"no_leader"`) {
+				p.t.Fatalf("%s: %v", commands, err)
+			}
+			return err
+		})
+		eval[bool](p, "document.getElementById('run').id = '', true")
+		p.waitForText("#tour article", collapseSpaces(want))
+	}
+	if strings.Contains(step, "**If you chose 1:**") {
+		p.waitForText(".explanation", "If you chose 1")
+	} else if strings.Contains(step, "**Predict:**") {
+		p.waitForText("#tour", "Your prediction was right")
+	}
+	p.waitForNoText("#tour", "If you chose 2")
+	p.waitForNoText("#tour", "If you chose 3")
 }
 
 func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 	p := visitPlayground(t, "")
-	p.resize(1366, 768)
+	p.resize(1366, 680)
 	// The welcome disappears permanently if a node is slow to respond.
 	p.clickElement("Take the tour", "document.querySelector('.welcome button') ?? document.querySelector('#bar .tour')")
-	text := section(t, "../../docs/tour.md", "## Acquire a lease", "## Clean up") + section(t, "../../README.md", "## Break it", "## Where to go")
-	for _, block := range commandsAndOutput.FindAllStringSubmatch(text, -1) {
-		commands, want := strings.Join(strings.Fields(block[1]), " "), block[2]
-		if len(p.texts(".commands .main")) == 0 {
-			p.clickIn("#tour", "Next")
+	pictures := map[string]string{"cluster": ".map, .logs, .list, .time .head", "fencing": ".versus, .register, .chart"}
+	steps := tourSteps(t)
+	for i, step := range steps {
+		if i > 0 {
+			p.pressButton("#tour .turn .main")
 		}
-		eval[bool](p, "window.runButton = document.querySelector('.commands .main'), true")
-		eventually(t, func() error {
-			p.clickElement("Run", "runButton")
-			p.waitForText("#terminal .typed", commands)
-			err := p.compareOutput(want)
-			if err != nil && !mayRepeat(commands, err) {
-				t.Fatalf("%s: %v", commands, err)
-			}
-			return err
-		})
+		p.waitForText("#tour .head", fmt.Sprintf("Step %d of %d", i+1, len(steps)))
+		view := viewLink.FindStringSubmatch(step)[1]
+		p.waitFor("document.querySelector(%s)", "main.view-"+view)
+		p.saveTourPicture(i+1, "before")
+		p.takeStep(step)
+		p.checkUncovered(pictures[view])
+		p.saveTourPicture(i+1, "done")
+		if strings.Contains(step, "**Replay last election**") {
+			p.checkAccessibility("the tour")
+			p.click("Replay last election")
+			p.checkUncovered(".replay .map, .replay .time")
+			p.saveTourPicture(i+1, "replay")
+		}
 	}
-	p.checkAccessibility("the tour")
-	p.clickIn("#tour", "Finish")
-	p.waitForText(".picks", "The paper’s cases")
+	p.clickIn("#tour", "Freeze a client")
+	p.waitForText(".guide", "Freeze a client")
 }
 
 func TestPlayground_LetsAStudentEditAndSkipSteps(t *testing.T) {
-	p := visitPlayground(t, "?tour")
+	p := openTour(t, "Acquire a lease")
 	p.clickOn(".commands button:last-child")
 	p.waitFor("document.activeElement.value.startsWith('curl')")
 	p.waitForNoText("#tour", "Run again")
 	p.press("; echo '<b>edited</b>'\r")
 	p.waitForText("#terminal .output", "<b>edited</b>")
 	p.waitForText("#tour", "Run again")
-	p.clickIn("#tour", "Next")
-	p.waitForText("#tour", "You have skipped a command in step 1")
-	p.clickIn("#tour", "Next")
+	p.turnTo("Next", "Let the lease expire")
+	p.waitForText("#tour", "You have skipped a command in step 2")
+	p.click("Skip the question")
 	p.clickOn(".commands button")
 	p.waitForText("#terminal", "ALICE is not set")
-	p.waitForNoText("#tour", "Run again")
+	p.waitForText("#tour", "The commands ended early")
+	p.waitForNoText("#tour", "is right")
 	for _, size := range [][2]int64{{1024, 768}, {768, 1024}, {390, 800}} {
 		p.resize(size[0], size[1])
 		p.checkWidth(fmt.Sprint("the tour at ", size))
 	}
 }
 
-func TestPlayground_TourRemembersStepsOutOfOrder(t *testing.T) {
-	p := visitPlayground(t, "?tour")
-	for _, turn := range []string{"Next", "Back"} {
-		p.clickIn("#tour", turn)
-		p.clickOn(".commands button:last-child")
-		p.waitFor("document.activeElement.matches('textarea')")
-		eval[bool](p, "document.activeElement.select(), true")
-		p.press("echo\r")
-		p.waitForText("#tour", "Run again")
-	}
-	p.clickIn("#tour", "Next")
+func TestPlayground_WarnsIfTheTourMayGiveOtherResults(t *testing.T) {
+	p := openTour(t, "Find the token")
+	p.runInstead("echo")
+	p.waitForText("#tour", "Run again")
+	p.turnTo("Back", "Acquire a lease")
+	p.runInstead("echo")
 	p.waitForText("#tour", "out of order")
+
+	p.turnTo("Next", "What you have seen")
+	p.clickIn("#tour", "Figure 8")
+	p.waitFor("document.querySelector('dialog:modal')")
+	p.clickOn("dialog .main")
+	p.waitForText(".guide", "Figure 8")
+	p.click("Tour")
+	p.waitForText("#tour", "needs a cluster in automatic mode")
+}
+
+func TestPlayground_RepeatedCommandsNeverBlockTheTour(t *testing.T) {
+	p := openTour(t, "Find the token")
+	p.runInstead("leasehold renew; sleep 9999")
+	p.waitForText("#terminal", "Any later commands were not run")
+
+	p.runInstead("echo")
+	p.waitForText("#tour", "Run again")
+	p.runInstead("sleep 9999")
+	p.waitForText("#tour", "Running…")
+	p.turnTo("Next", "Heal the network")
+	p.clickIn("#tour", "Run")
+	p.waitForText("#terminal .output", "healed the network")
 }

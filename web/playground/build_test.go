@@ -9,8 +9,8 @@ import (
 
 func TestTour_LinksOnlyToAGivenRepository(t *testing.T) {
 	for address, want := range map[string]string{
-		"":                              `<a href="">pre-votes`,
-		"https://example.test/a/b.git/": `<a href="https://example.test/a/b/blob/HEAD/docs/guide/raft.md#pre-vote">`,
+		"":                              `<a href="/docs/labs">`,
+		"https://example.test/a/b.git/": `<a href="https://example.test/a/b/blob/HEAD/docs/labs">`,
 	} {
 		repository, err := parseRepository(address)
 		if err != nil {
@@ -18,6 +18,18 @@ func TestTour_LinksOnlyToAGivenRepository(t *testing.T) {
 		}
 		if html, err := renderTour(os.DirFS("../.."), repository); err != nil || !strings.Contains(html, want) {
 			t.Errorf("the tour for %q lacks %s: %v\n%s", address, want, err, html)
+		}
+	}
+}
+
+func TestTour_DoesNotMentionALocalCluster(t *testing.T) {
+	html, err := renderTour(os.DirFS("../.."), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{":8100", "make wipe", "NODES=", "The paper's cases"} {
+		if strings.Contains(html, text) {
+			t.Errorf("the playground's tour contains %q, which only a local cluster has", text)
 		}
 	}
 }

@@ -5,65 +5,67 @@ import (
 	"fmt"
 	"io/fs"
 	"net/url"
-	"path"
+	"regexp"
+	"strings"
 
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/text"
 )
 
-// excerpt is the part of a Markdown file that begins with one heading and ends before another.
-type excerpt struct{ file, from, before string }
+const (
+	tourFile = "docs/tour.md"
+	// localUI is the address of the web UI of a local cluster.
+	localUI = "http://127.0.0.1:8100/"
+)
 
-// tourParts leaves out the sections that build or delete a local cluster.
-var tourParts = []excerpt{
-	{"docs/tour.md", "## Acquire a lease", "## Clean up"},
-	{"README.md", "## Break it", "## Where to go next"},
-}
+// localPart matches a part of the tour that applies only to a local cluster.
+var localPart = regexp.MustCompile(`(?s)<!-- local -->.*?<!-- /local -->`)
 
-// renderTour returns the tour as HTML. In site/tour.mjs, each heading begins a step.
+// renderTour returns the tour as HTML, which site/tourtext.mjs divides into steps. Goldmark omits raw
+// HTML, so the answers lose the <details> elements that fold them on GitHub.
 func renderTour(root fs.FS, repository string) (string, error) {
-	var html bytes.Buffer
+	page, err := fs.ReadFile(root, tourFile)
+	if err != nil {
+		return "", err
+	}
+	source := localPart.ReplaceAll(page, nil)
 	markdown := goldmark.New()
-	for _, part := range tourParts {
-		source, err := part.read(root)
-		if err != nil {
-			return "", err
-		}
-		document := markdown.Parser().Parse(text.NewReader(source))
-		resolveLinks(document, part.file, repository)
-		if err := markdown.Renderer().Render(&html, source, document); err != nil {
-			return "", fmt.Errorf("render %s: %w", part.file, err)
-		}
+	document := markdown.Parser().Parse(text.NewReader(source))
+	resolveLinks(document, repository)
+	var html bytes.Buffer
+	if err := markdown.Renderer().Render(&html, source, document); err != nil {
+		return "", fmt.Errorf("render %s: %w", tourFile, err)
 	}
 	return html.String(), nil
 }
 
-func (e excerpt) read(root fs.FS) ([]byte, error) {
-	page, err := fs.ReadFile(root, e.file)
-	if err != nil {
-		return nil, err
-	}
-	start := bytes.Index(page, []byte("\n"+e.from))
-	end := bytes.Index(page, []byte("\n"+e.before))
-	if start < 0 || end < start {
-		return nil, fmt.Errorf("%s must have the heading %q, and after it %q", e.file, e.from, e.before)
-	}
-	return page[start:end], nil
-}
-
-// resolveLinks makes the relative links below a node point into the repository.
-func resolveLinks(node ast.Node, file, repository string) {
+// resolveLinks adapts the links below a node to the playground.
+func resolveLinks(node ast.Node, repository string) {
 	if link, ok := node.(*ast.Link); ok {
-		target, err := url.Parse(string(link.Destination))
-		if err == nil && !target.IsAbs() {
-			base := url.URL{Path: path.Join("/", file)}
-			link.Destination = []byte(fileURL(repository, base.ResolveReference(target).String()))
-		}
+		link.Destination = []byte(resolveLink(string(link.Destination), repository))
 	}
 	for child := node.FirstChild(); child != nil; child = child.NextSibling() {
-		resolveLinks(child, file, repository)
+		resolveLinks(child, repository)
 	}
+}
+
+// resolveLink turns a link to a view of the local web UI into a fragment, such as #fencing. A link to a
+// file points into the repository, or without a repository, becomes a path such as /docs/labs.
+func resolveLink(address, repository string) string {
+	if view, ok := strings.CutPrefix(address, localUI+"#"); ok {
+		return "#" + view
+	}
+	target, err := url.Parse(address)
+	if err != nil || target.IsAbs() {
+		return address
+	}
+	base := url.URL{Path: "/" + tourFile}
+	file := base.ResolveReference(target).String()
+	if repository == "" {
+		return file
+	}
+	return fileURL(repository, file)
 }
 
 // fileURL returns the address of a file such as /README.md on GitHub or GitLab, or "" without a repository.

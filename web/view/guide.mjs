@@ -16,7 +16,7 @@ import { icon } from './shapes.mjs';
 const paper = { name: 'The paper’s cases', icon: 'hand', teaser: 'Figure 8 and four more', pitch: 'Predict a split vote, Figures 7 and 8, and more, step by step.' };
 
 /** @type {Pick<Scenario, 'name' | 'icon' | 'pitch'>} */
-const tour = { name: 'Take the tour', icon: 'play', pitch: 'Let a lease expire, then break the cluster.' };
+const tour = { name: 'Take the tour', icon: 'play', pitch: 'Predict what a lease does when things fail.' };
 
 const numerals = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine'];
 

@@ -71,7 +71,7 @@ export function header(app, cluster) {
       replaying
         ? h('span.chip', { key: 'replay' }, icon('replay'), 'Replay')
         : h('span.dot', { key: 'dot', class: cluster.leader ? termClass(cluster.leader.term) : 'red' }),
-      h('span.headline', { class: parts.map(({ text }) => text).join(' · ').length > (replaying ? 56 : 64) && 'long' }, parts.map(({ text, bad }, i) => [
+      h('span.headline', { class: parts.map(({ text }) => text).join(' · ').length > (replaying ? 44 : 50) && 'long' }, parts.map(({ text, bad }, i) => [
         i > 0 && h('span.separator', null, ' · '),
         i === 0 || bad ? h('b', { class: bad && 'bad' }, text) : h('span', null, text),
       ]))),

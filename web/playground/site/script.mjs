@@ -29,6 +29,9 @@ export class Script {
   /** @type {Promise<unknown>} Fulfilled when all changes so far have ended. */
   #turn = Promise.resolve();
 
+  /** Called after a switch between automatic and manual mode. */
+  onmode = () => {};
+
   /**
    * @param {App} app
    * @param {boolean} manual
@@ -143,6 +146,7 @@ export class Script {
     for (const id of nodes.keys()) this.#signal(id, 'kill');
     this.#setPartition([]);
     for (const id of nodes.keys()) startNode(id, this.manual);
+    this.onmode();
   }
 
   /** @type {(id: string) => string[]} Returns the nodes that the partition separates from a node. */

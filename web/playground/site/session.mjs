@@ -1,7 +1,8 @@
 // Runs the commands of the terminal, and keeps its variables and its jobs. It is not a shell: it passes each
 // command to leasehold.mjs, request.mjs or verbs.mjs, or says why it cannot.
 //
-// The commands of one input run in order. A refusal skips the remaining commands, but an exit code does not.
+// The commands of one input run in order. A refusal skips the remaining commands. An exit code skips them only in
+// an input from the tour, whose commands depend on each other.
 
 import { clip } from '../../model/words.mjs';
 import { sleep } from '../../net/api.mjs';
@@ -88,19 +89,22 @@ export class Session {
   /**
    * Runs an input, and reports whether it has reached its end.
    * @param {string} text
+   * @param {{stopsAtFailure: boolean}} options Whether the input ends if a command other than the last one fails.
    */
-  async run(text) {
+  async run(text, { stopsAtFailure }) {
     this.#foreground = new AbortController();
     const { signal } = this.#foreground;
     this.screen.draw();
     try {
+      let code = 0;
       for (const command of commandsOf(text, this.#variables)) {
         signal.throwIfAborted();
+        if (code !== 0 && stopsAtFailure) throw new Error(`The command has failed with the exit code ${code}.`);
         const pid = ++this.#lastPid;
-        const code = await (command.background ? this.#detach(command, pid) : this.#execute(command, pid, signal));
-        this.#variables.set('?', String(code ?? 0));
+        code = await (command.background ? this.#detach(command, pid) : this.#execute(command, pid, signal)) ?? 0;
+        this.#variables.set('?', String(code));
       }
-      return true;
+      return !signal.aborted;
     } catch (error) {
       this.#variables.set('?', '1');
       this.#report(/** @type {Error} */ (error));

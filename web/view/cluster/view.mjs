@@ -129,7 +129,7 @@ export class ClusterView {
     // Without a trace there is nothing to wait for, so the view shows the latest status.
     const cluster = player.live && !app.cluster.lab ? app.cluster : clusterAt(player.shown, player.t);
     this.cluster = cluster;
-    const touring = Boolean(app.tour?.isOpen) && !app.run && !app.cluster.manual;
+    const touring = app.isTouring;
     const first = this.#isFirstVisit() && !touring;
     const sizes = sizesOf(layout, cluster.nodes.length, { first, scripted: Boolean(app.run?.scenario.manual), touring });
     // While messages move, the other cards are drawn less often.

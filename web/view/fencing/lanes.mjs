@@ -46,7 +46,8 @@ export function lanes(story, frame) {
   const laneY = (/** @type {number} */ i) => top + ((floor - top) * (i + 0.5)) / count + (narrow ? 8 : 0);
   const markers = markersOf(story).filter(({ t }) => t >= from && t <= to);
   const summary = markers.map(({ labels }) => `${labels[0]}.`).join(' ');
-  const captionY = narrow || count > 2 ? NaN : (top + floor) / 2;
+  const hasRoomBetweenLanes = count === 2 && (floor - top) / count >= barHeight + labelSize;
+  const captionY = !narrow && hasRoomBetweenLanes ? (top + floor) / 2 : NaN;
   return [
     drawing(width, height, [
       h('g', null, axis(scale, bottom)),

@@ -25,6 +25,9 @@ const playbackSpeed = 3;
 // The height of the other rows, the gaps and the heading of the chart, as in style/fencing.css.
 const chartMargin = 68 + 232 + 152 + 3 * 12 + 52;
 
+// The playground's tour replaces the guide, and the chart must end above the tour's terminal.
+const touringChartHeight = 236;
+
 /** @param {App} app */
 export function fencingView(app) {
   let drawnAt = app.now;
@@ -53,12 +56,13 @@ function cards(app, invalidLink) {
   const story = storyAt(recording, playback?.t ?? app.now);
   const origin = playback?.origin ?? NaN;
   const { from, to } = Number.isNaN(origin) ? windowOf(story) : { from: origin, to: Math.max(origin + minSpan, story.t) };
-  const frame = { from, to, origin, narrow: layout.narrow, width: layout.width - (layout.narrow ? 24 : 32), height: layout.height - chartMargin };
+  const height = app.isTouring ? touringChartHeight : layout.height - chartMargin;
+  const frame = { from, to, origin, narrow: layout.narrow, width: layout.width - (layout.narrow ? 24 : 32), height };
   const empty = story.actors.length === 0 && story.writes.length === 0 && !isDirected(app);
   const outside = !empty && recording.diaries.length === 0;
   const frozen = story.actors.filter(({ moment }) => moment?.frozen).map(({ holder }) => holder);
   return [
-    guideBar(app),
+    !app.isTouring && guideBar(app),
     versusCard(story, recording.watch, from, { head: stopButton(app), foot: clientButtons(app, frozen) }),
     registerCard(story, recording.watch, from, !outside && tokenSwitch(app)),
     h('section.card.chart', { 'aria-label': 'Belief and truth over time' },

@@ -1,0 +1,44 @@
+// Reads the steps of the tour from the HTML that the build has made of docs/tour.md; see ../tour.go.
+// The Markdown must also read naturally on GitHub, so its structure is a matter of convention:
+//
+//   - Each heading begins a step, and the step's first link to a view of the web UI selects its picture.
+//   - A block of the language "sh" holds commands.
+//   - A numbered list holds the choices of a question. A step has at most one.
+//   - The paragraph that begins with "Answer 2 is right" explains the right choice.
+//   - A paragraph that begins with "If you chose 1" is meant only for the students who did.
+
+/**
+ * @typedef {object} Step
+ * @property {string} title
+ * @property {Element[]} elements Everything below the heading.
+ * @property {string} view The fragment of the URL that shows the step's picture.
+ */
+
+/** @type {(element: Element) => boolean} */
+export const isCommand = (element) => element.matches('pre:has(.language-sh)');
+
+/** @type {(element: Element) => boolean} */
+export const isQuestion = (element) => element.matches('ol');
+
+/** @type {(element: Element, pattern: RegExp) => number} */
+const numberIn = (element, pattern) => Number(pattern.exec(element.textContent ?? '')?.[1] ?? 0);
+
+/** @type {(element: Element) => number} Returns the right choice, counted from 1, or 0 for any other element. */
+export const rightChoice = (element) => numberIn(element, /^Answer (\d) is right/);
+
+/** @type {(element: Element) => number} Returns the wrong choice that the element explains, or 0. */
+export const wrongChoice = (element) => numberIn(element, /^If you chose (\d)/);
+
+/** @returns {Step[]} */
+export function readSteps() {
+  /** @type {Element[][]} */
+  const sections = [];
+  for (const element of /** @type {HTMLTemplateElement} */ (document.getElementById('tour-text')).content.children) {
+    if (element.matches('h1, h2')) sections.push([]);
+    sections.at(-1)?.push(element);
+  }
+  return sections.map(([heading, ...elements]) => {
+    const link = elements.map((element) => element.querySelector('a[href^="#"]')).find(Boolean);
+    return { title: heading.textContent ?? '', elements, view: link?.getAttribute('href') ?? '#cluster' };
+  });
+}
