@@ -46,28 +46,13 @@ func (p *page) turnTo(button, title string) {
 	}
 }
 
-// runInstead edits the first block of the step, and runs another line in its place.
+// runInstead edits the only block of the step, and runs another line in its place.
 func (p *page) runInstead(line string) {
 	p.t.Helper()
-	p.clickOn(".commands button:last-child")
+	p.clickIn("#tour", "Edit")
 	p.waitFor("document.activeElement.matches('textarea')")
 	eval[bool](p, "document.activeElement.select(), true")
 	p.press(line + "\r")
-}
-
-// compareOutput waits until the terminal is idle, and compares its latest output with a text in which "…"
-// matches anything.
-func (p *page) compareOutput(want string) error {
-	p.t.Helper()
-	p.waitForNoText("#terminal .head", "Stop")
-	got := strings.Join(p.texts("#terminal pre:not(.typed, :has(~ .typed))"), " ")
-	rest, found := got, false
-	for part := range strings.SplitSeq(want, "…") {
-		if _, rest, found = strings.Cut(rest, collapseSpaces(part)); !found {
-			return fmt.Errorf("the manual shows:\n%s\nbut the output is: %s", want, got)
-		}
-	}
-	return nil
 }
 
 // checkUncovered waits until the elements that match a selector lie between the top of the page and the terminal.
@@ -105,10 +90,15 @@ func (p *page) takeStep(step string) {
 		eventually(p.t, func() error {
 			p.pressButton("#run")
 			p.waitForText("#terminal .typed", commands)
-			err := p.compareOutput(want)
+			p.waitForNoText("#run", "Running")
+			if p.texts("#tour .warning")[0] == "" { // The tour compares the output with the manual.
+				return nil
+			}
+			got := strings.Join(p.texts("#terminal pre:not(.typed, :has(~ .typed))"), " ")
+			err := fmt.Errorf("%s\nprinted %s\nbut the manual shows:\n%s", commands, got, want)
 			// On a busy machine, curl can arrive during an unplanned election. It has then changed nothing.
-			if err != nil && !strings.Contains(err.Error(), `"code":"no_leader"`) {
-				p.t.Fatalf("%s: %v", commands, err)
+			if !strings.Contains(got, `"code":"no_leader"`) {
+				p.t.Fatal(err)
 			}
 			return err
 		})
@@ -154,33 +144,34 @@ func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 }
 
 func TestPlayground_LetsAStudentEditAndSkipSteps(t *testing.T) {
-	p := openTour(t, "Acquire a lease")
-	p.clickOn(".commands button:last-child")
-	p.waitFor("document.activeElement.value.startsWith('curl')")
-	p.waitForNoText("#tour", "Run again")
+	p := openTour(t, "Heal the network")
+	p.waitForText("#tour", "You have skipped a command in step 2")
+	p.clickIn("#tour", "Edit")
+	p.waitFor("document.activeElement.value.endsWith('heal')")
 	p.press("; echo '<b>edited</b>'\r")
 	p.waitForText("#terminal .output", "<b>edited</b>")
 	p.waitForText("#tour", "Run again")
-	p.turnTo("Next", "Let the lease expire")
-	p.waitForText("#tour", "You have skipped a command in step 2")
+
+	p.turnTo("Back", "Let the lease expire")
 	p.click("Skip the question")
-	p.clickOn(".commands button")
+	p.clickIn("#tour", "Run")
 	p.waitForText("#terminal", "ALICE is not set")
-	p.waitForText("#tour", "The commands ended early")
-	p.waitForNoText("#tour", "is right")
+	p.waitForText("#tour", "Complete step 2 first")
 	for _, size := range [][2]int64{{1024, 768}, {768, 1024}, {390, 800}} {
 		p.resize(size[0], size[1])
 		p.checkWidth(fmt.Sprint("the tour at ", size))
 	}
 }
 
-func TestPlayground_WarnsIfTheTourMayGiveOtherResults(t *testing.T) {
-	p := openTour(t, "Find the token")
-	p.runInstead("echo")
-	p.waitForText("#tour", "Run again")
-	p.turnTo("Back", "Acquire a lease")
-	p.runInstead("echo")
-	p.waitForText("#tour", "out of order")
+func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
+	p := openTour(t, "Write with a token")
+	p.click("Skip the question")
+	p.runInstead("echo something else")
+	p.waitForText("#tour", "does not expect")
+	p.waitForNoText("#tour", "is right")
+	p.click("Read on anyway")
+	p.waitForText("#tour", "is right")
+	p.waitForText("#tour", "does not expect")
 
 	p.turnTo("Next", "What you have seen")
 	p.clickIn("#tour", "Figure 8")
@@ -196,11 +187,15 @@ func TestPlayground_RepeatedCommandsNeverBlockTheTour(t *testing.T) {
 	p.runInstead("leasehold renew; sleep 9999")
 	p.waitForText("#terminal", "Any later commands were not run")
 
-	p.runInstead("echo")
+	p.runInstead("echo alice has token 4")
 	p.waitForText("#tour", "Run again")
 	p.runInstead("sleep 9999")
 	p.waitForText("#tour", "Running…")
 	p.turnTo("Next", "Heal the network")
 	p.clickIn("#tour", "Run")
-	p.waitForText("#terminal .output", "healed the network")
+	p.waitForText("#tour", "Run again")
+
+	// Now that a later block is done, a repetition could save the wrong token.
+	p.turnTo("Back", "Find the token")
+	p.waitForText(".commands [aria-disabled=true]", "Done")
 }

@@ -1,17 +1,18 @@
 // The tour pane. It shows one step of docs/tour.md at a time, and runs that step's commands in the terminal.
 //
 // A step is shown only up to its first open task: a question that has been neither answered nor skipped, or a
-// block of commands that has not yet run to its end. So no result is on the screen before the student has seen it happen.
+// block of commands that has not yet printed its expected output. So the text explains only what has happened.
 //
-// The terminal runs one input at a time. A block is refused while another input runs, unless that input only
-// repeats a block. A repetition is stopped instead, because it may wait long for a cluster that has changed.
+// A repetition must not hold up or spoil the story. Only the latest block that is done can be run again, and
+// that run is stopped as soon as the student runs another block.
 
 import { parseRoute } from '../../model/route.mjs';
 import { cases, scenarios } from '../../scenarios/index.mjs';
 import { button, cardHead, iconButton } from '../../view/controls.mjs';
 import { h, render } from '../../view/dom.mjs';
 import { offerScenario } from '../../view/guide.mjs';
-import { isCommand, isQuestion, readSteps, rightChoice, wrongChoice } from './tourtext.mjs';
+import { icon } from '../../view/shapes.mjs';
+import { isCommand, isExpected, isQuestion, readSteps, rightChoice, wrongChoice } from './tourtext.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Scenario } from '../../scenarios/guide.mjs' */
@@ -34,10 +35,11 @@ export class Tour {
 
   #root = /** @type {HTMLElement} */ (document.getElementById('tour'));
   #steps = readSteps();
+  #blocks = this.#steps.flatMap(({ elements }) => elements.filter(isCommand));
   #position = 0;
 
   /** The questions and the blocks of commands that are still open. */
-  #tasks = new Set(this.#steps.flatMap(({ elements }) => elements).filter((element) => isQuestion(element) || isCommand(element)));
+  #tasks = new Set([...this.#blocks, ...this.#steps.flatMap(({ elements }) => elements.filter(isQuestion))]);
 
   /** @type {Map<number, number>} The student's choices, by the position of the step. */
   #choices = new Map();
@@ -45,11 +47,8 @@ export class Tour {
   /** @type {{block: Element, reachesEnd: Promise<boolean>} | null} The block that the terminal is running. */
   #running = null;
 
-  /** @type {Element | null} The block that ran last, if it ended early. */
-  #failed = null;
-
-  /** Whether a step has run after a later step. That can save bob's token as alice's, for example. */
-  #isOutOfOrder = false;
+  /** @type {Map<Element, 'first' | 'repeated'>} The blocks whose latest run ended early or printed something unexpected. */
+  #surprises = new Map();
 
   /**
    * @param {App} app
@@ -165,9 +164,11 @@ export class Tour {
   #commands(block) {
     const { terminal } = this;
     const text = block.textContent?.trim() ?? '';
-    const isDone = !this.#tasks.has(block);
+    const isOpen = this.#tasks.has(block);
+    const mayRun = isOpen || block === this.#blocks.findLast((other) => !this.#tasks.has(other));
     const onRun = (/** @type {Promise<boolean>} */ reachesEnd) => this.#record(block, reachesEnd);
-    const run = async () => {
+    const run = async (/** @type {MouseEvent} */ click) => {
+      if (!mayRun || click.detail > 1) return; // The second click of a double click must not repeat the block.
       if (this.#mayReplace(block)) {
         terminal.session.interrupt();
         await this.#running?.reachesEnd;
@@ -176,10 +177,12 @@ export class Tour {
       terminal.submit(text, onRun);
     };
     const mustWait = terminal.session.isBusy && !this.#mayReplace(block);
-    const label = this.#running?.block === block ? 'Running…' : isDone ? 'Run again' : 'Run';
+    const idleLabel = isOpen ? 'Run' : mayRun ? 'Run again' : 'Done';
     return h('div.commands', null, text.split('\n').map((line) => h('code', null, line)), h('div.row', null,
-      button(label, run, { icon: isDone ? 'ok' : 'play', class: !isDone && 'main', 'aria-disabled': mustWait }),
-      button('Edit', () => terminal.propose(text, onRun), { title: 'Copy the commands to the terminal, where Enter runs them' })));
+      h('button.btn', { type: 'button', onclick: run, class: isOpen && 'main', 'aria-disabled': mustWait || !mayRun },
+        icon(isOpen ? 'play' : 'ok'), this.#running?.block === block ? 'Running…' : idleLabel),
+      button('Edit', () => terminal.propose(text, onRun), { title: 'Copy the commands to the terminal, where Enter runs them' }),
+      isOpen && this.#surprises.has(block) && h('button.skip', { type: 'button', onclick: () => this.#complete(block) }, 'Read on anyway')));
   }
 
   /** @type {(block: Element) => boolean} Reports whether the terminal is only repeating another block. */
@@ -189,44 +192,41 @@ export class Tour {
   }
 
   /**
-   * Follows a run of a block, and reveals the text below the block when its first run has reached its end.
+   * Follows a run of a block.
    * @param {Element} block
    * @param {Promise<boolean>} reachesEnd
    */
   async #record(block, reachesEnd) {
-    this.#isOutOfOrder ||= this.#hasRunAfter(this.#steps.findIndex(({ elements }) => elements.includes(block)));
-    [this.#running, this.#failed] = [{ block, reachesEnd }, null];
+    const isFirst = this.#tasks.has(block) || this.#surprises.get(block) === 'first';
+    this.#running = { block, reachesEnd };
+    this.#surprises.delete(block);
     this.#draw();
-    const hasEnded = await reachesEnd;
-    [this.#running, this.#failed] = [null, hasEnded ? null : block];
-    const reveals = hasEnded && this.#tasks.delete(block);
-    this.#draw();
-    if (reveals) this.#scrollTo(block);
+    const hasWorked = await reachesEnd && isExpected(block, this.terminal.latestOutput);
+    this.#running = null;
+    if (!hasWorked) this.#surprises.set(block, isFirst ? 'first' : 'repeated');
+    if (hasWorked && isFirst) this.#complete(block);
+    else this.#draw();
   }
 
-  /** @type {(block: Element) => void} Scrolls as far into the text below a block as is possible without hiding its beginning. */
-  #scrollTo(block) {
+  /** @type {(block: Element) => void} Reveals the text below a block, and scrolls as far as is possible without hiding the beginning of that text. */
+  #complete(block) {
+    this.#tasks.delete(block);
+    this.#draw();
     const shown = this.#root.querySelectorAll('.commands')[this.#step.elements.filter(isCommand).indexOf(block)];
-    const article = shown?.parentElement;
-    if (shown instanceof HTMLElement) article?.scrollTo(0, shown.offsetTop + shown.offsetHeight);
+    if (shown instanceof HTMLElement) shown.parentElement?.scrollTo(0, shown.offsetTop + shown.offsetHeight);
   }
 
-  /** @param {number} position */
-  #hasRunAfter(position) {
-    return this.#steps.slice(position + 1).some(({ elements }) => elements.some((element) => isCommand(element) && !this.#tasks.has(element)));
-  }
-
-  /** Says why the outputs may differ from the text. Without bob's write, for example, alice's late write succeeds. */
+  /** Says why the outputs differ from the text, or may differ. Without bob's write, for example, alice's late write succeeds. */
   #warning() {
     if (this.terminal.script.manual) return 'The tour needs a cluster in automatic mode. Click “Start over”.';
-    if (this.#failed && this.#step.elements.includes(this.#failed)) {
-      const advice = this.#tasks.has(this.#failed) ? 'Run them again, or click “Start over”.' : 'Continue the tour, or click “Start over” to see this step again.';
-      return `The commands ended early, and the terminal says why. ${advice}`;
-    }
-    if (this.#isOutOfOrder) return 'You have run the steps out of order. If your results differ from the text, click “Start over”.';
-    if (this.#hasRunAfter(this.#position)) return 'You have run a later step, so these commands may now give other results.';
     const isSkipped = (/** @type {Element} */ element) => isCommand(element) && this.#tasks.has(element) && element !== this.#running?.block;
     const skipped = this.#steps.slice(0, this.#position).findIndex(({ elements }) => elements.some(isSkipped));
+    const surprises = this.#step.elements.map((element) => this.#surprises.get(element));
+    if (surprises.includes('first')) {
+      const advice = skipped >= 0 ? `Complete step ${skipped + 1} first, or` : 'If another attempt does not help,';
+      return `The terminal shows a result that the tour does not expect. ${advice} click “Start over”.`;
+    }
+    if (surprises.includes('repeated')) return 'The first run has changed the cluster, so the repetition gave another result. You can continue.';
     return skipped >= 0 && `You have skipped a command in step ${skipped + 1}, so your results may differ from the text.`;
   }
 }

@@ -2,7 +2,7 @@
 // The Markdown must also read naturally on GitHub, so its structure is a matter of convention:
 //
 //   - Each heading begins a step, and the step's first link to a view of the web UI selects its picture.
-//   - A block of the language "sh" holds commands.
+//   - A block of the language "sh" holds commands, and a block of "text" directly after it holds their output.
 //   - A numbered list holds the choices of a question. A step has at most one.
 //   - The paragraph that begins with "Answer 2 is right" explains the right choice.
 //   - A paragraph that begins with "If you chose 1" is meant only for the students who did.
@@ -19,6 +19,22 @@ export const isCommand = (element) => element.matches('pre:has(.language-sh)');
 
 /** @type {(element: Element) => boolean} */
 export const isQuestion = (element) => element.matches('ol');
+
+/**
+ * Reports whether an output agrees with the example below a block of commands, in which "…" matches anything.
+ * @param {Element} block
+ * @param {string} output
+ */
+export function isExpected(block, output) {
+  const collapse = (/** @type {string} */ text) => text.trim().replace(/\s+/g, ' ');
+  const example = block.nextElementSibling?.querySelector('.language-text')?.textContent ?? '';
+  let rest = collapse(output);
+  for (const part of example.split('…').map(collapse)) {
+    if (!rest.includes(part)) return false;
+    rest = rest.slice(rest.indexOf(part) + part.length);
+  }
+  return true;
+}
 
 /** @type {(element: Element, pattern: RegExp) => number} */
 const numberIn = (element, pattern) => Number(pattern.exec(element.textContent ?? '')?.[1] ?? 0);
