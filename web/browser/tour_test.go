@@ -167,11 +167,11 @@ func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
 	p := openTour(t, "Write with a token")
 	p.click("Skip the question")
 	p.runInstead("echo something else")
-	p.waitForText("#tour", "does not expect")
+	p.waitForText("#tour", "did not give the result")
 	p.waitForNoText("#tour", "is right")
 	p.click("Read on anyway")
 	p.waitForText("#tour", "is right")
-	p.waitForText("#tour", "does not expect")
+	p.waitForText("#tour", "did not give the result")
 
 	p.turnTo("Next", "What you have seen")
 	p.clickIn("#tour", "Figure 8")
@@ -184,11 +184,12 @@ func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
 
 func TestPlayground_RepeatedCommandsNeverBlockTheTour(t *testing.T) {
 	p := openTour(t, "Find the token")
+	p.runInstead("leasehold renew; echo alice has token 4") // An open block continues after a failure.
+	p.waitForText("#tour", "Run again")
 	p.runInstead("leasehold renew; sleep 9999")
 	p.waitForText("#terminal", "Any later commands were not run")
+	p.waitForText("#tour", "The repetition did not give")
 
-	p.runInstead("echo alice has token 4")
-	p.waitForText("#tour", "Run again")
 	p.runInstead("sleep 9999")
 	p.waitForText("#tour", "Running…")
 	p.turnTo("Next", "Heal the network")

@@ -1,8 +1,8 @@
 // Runs the commands of the terminal, and keeps its variables and its jobs. It is not a shell: it passes each
 // command to leasehold.mjs, request.mjs or verbs.mjs, or says why it cannot.
 //
-// The commands of one input run in order. A refusal skips the remaining commands. An exit code skips them only in
-// an input from the tour, whose commands depend on each other.
+// The commands of one input run in order. A refusal skips the remaining commands. An exit code skips them only if
+// the caller asks for that.
 
 import { clip } from '../../model/words.mjs';
 import { sleep } from '../../net/api.mjs';

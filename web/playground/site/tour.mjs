@@ -4,7 +4,8 @@
 // block of commands that has not yet printed its expected output. So the text explains only what has happened.
 //
 // A repetition must not hold up or spoil the story. Only the latest block that is done can be run again, and
-// that run is stopped as soon as the student runs another block.
+// that run ends at its first failed command, or as soon as the student runs another block. An open block continues
+// after a failure, so that another attempt can finish what a stopped attempt has begun.
 
 import { parseRoute } from '../../model/route.mjs';
 import { cases, scenarios } from '../../scenarios/index.mjs';
@@ -47,8 +48,11 @@ export class Tour {
   /** @type {{block: Element, reachesEnd: Promise<boolean>} | null} The block that the terminal is running. */
   #running = null;
 
-  /** @type {Map<Element, 'first' | 'repeated'>} The blocks whose latest run ended early or printed something unexpected. */
-  #surprises = new Map();
+  /** @type {Set<Element>} The blocks that have run, but have never printed their expected output. */
+  #surprises = new Set();
+
+  /** @type {Element | null} The block that ran last, if that run was a repetition without the expected output. */
+  #repeatedInVain = null;
 
   /**
    * @param {App} app
@@ -166,7 +170,7 @@ export class Tour {
     const text = block.textContent?.trim() ?? '';
     const isOpen = this.#tasks.has(block);
     const mayRun = isOpen || block === this.#blocks.findLast((other) => !this.#tasks.has(other));
-    const onRun = (/** @type {Promise<boolean>} */ reachesEnd) => this.#record(block, reachesEnd);
+    const options = { stopsAtFailure: !isOpen, onRun: (/** @type {Promise<boolean>} */ reachesEnd) => this.#record(block, reachesEnd) };
     const run = async (/** @type {MouseEvent} */ click) => {
       if (!mayRun || click.detail > 1) return; // The second click of a double click must not repeat the block.
       if (this.#mayReplace(block)) {
@@ -174,15 +178,15 @@ export class Tour {
         await this.#running?.reachesEnd;
       }
       this.#showPicture();
-      terminal.submit(text, onRun);
+      terminal.submit(text, options);
     };
     const mustWait = terminal.session.isBusy && !this.#mayReplace(block);
     const idleLabel = isOpen ? 'Run' : mayRun ? 'Run again' : 'Done';
     return h('div.commands', null, text.split('\n').map((line) => h('code', null, line)), h('div.row', null,
       h('button.btn', { type: 'button', onclick: run, class: isOpen && 'main', 'aria-disabled': mustWait || !mayRun },
         icon(isOpen ? 'play' : 'ok'), this.#running?.block === block ? 'Running…' : idleLabel),
-      button('Edit', () => terminal.propose(text, onRun), { title: 'Copy the commands to the terminal, where Enter runs them' }),
-      isOpen && this.#surprises.has(block) && h('button.skip', { type: 'button', onclick: () => this.#complete(block) }, 'Read on anyway')));
+      button('Edit', () => terminal.propose(text, options), { title: 'Copy the commands to the terminal, where Enter runs them' }),
+      isOpen && !mustWait && this.#surprises.has(block) && h('button.skip', { type: 'button', onclick: () => this.#complete(block) }, 'Read on anyway')));
   }
 
   /** @type {(block: Element) => boolean} Reports whether the terminal is only repeating another block. */
@@ -197,14 +201,15 @@ export class Tour {
    * @param {Promise<boolean>} reachesEnd
    */
   async #record(block, reachesEnd) {
-    const isFirst = this.#tasks.has(block) || this.#surprises.get(block) === 'first';
-    this.#running = { block, reachesEnd };
-    this.#surprises.delete(block);
+    [this.#running, this.#repeatedInVain] = [{ block, reachesEnd }, null];
     this.#draw();
     const hasWorked = await reachesEnd && isExpected(block, this.terminal.latestOutput);
+    const isOpen = this.#tasks.has(block);
     this.#running = null;
-    if (!hasWorked) this.#surprises.set(block, isFirst ? 'first' : 'repeated');
-    if (hasWorked && isFirst) this.#complete(block);
+    if (hasWorked) this.#surprises.delete(block);
+    else if (isOpen) this.#surprises.add(block);
+    else this.#repeatedInVain = block;
+    if (hasWorked && isOpen) this.#complete(block);
     else this.#draw();
   }
 
@@ -221,12 +226,12 @@ export class Tour {
     if (this.terminal.script.manual) return 'The tour needs a cluster in automatic mode. Click “Start over”.';
     const isSkipped = (/** @type {Element} */ element) => isCommand(element) && this.#tasks.has(element) && element !== this.#running?.block;
     const skipped = this.#steps.slice(0, this.#position).findIndex(({ elements }) => elements.some(isSkipped));
-    const surprises = this.#step.elements.map((element) => this.#surprises.get(element));
-    if (surprises.includes('first')) {
-      const advice = skipped >= 0 ? `Complete step ${skipped + 1} first, or` : 'If another attempt does not help,';
-      return `The terminal shows a result that the tour does not expect. ${advice} click “Start over”.`;
+    const idle = this.#step.elements.filter((element) => element !== this.#running?.block);
+    if (idle.some((element) => this.#surprises.has(element))) {
+      const advice = skipped >= 0 ? `Complete step ${skipped + 1} first, or` : 'Run them again, or';
+      return `These commands did not give the result that the tour expects. ${advice} click “Start over”.`;
     }
-    if (surprises.includes('repeated')) return 'The first run has changed the cluster, so the repetition gave another result. You can continue.';
+    if (idle.some((element) => element === this.#repeatedInVain)) return 'The repetition did not give the result of the first run. You can continue the tour.';
     return skipped >= 0 && `You have skipped a command in step ${skipped + 1}, so your results may differ from the text.`;
   }
 }

@@ -46,7 +46,7 @@ function explain(write, { writes }, { content }) {
   if (stale && token) return ['Stale write accepted', 'The register had not yet seen a higher token.'];
   const victim = writes.findLast((other) => other.accepted && other.index < index && other.actor !== write.actor)?.actor;
   if (stale) return ['Stale write accepted', `It had no token${victim ? `, and overwrote ${nameOf(victim)}’s data` : ' that the register could check'}.`];
-  const value = content !== null && !write.actor?.diary ? `The register contains “${isolate(content, 24)}”.` : '';
+  const value = content && !write.actor?.diary ? `The register contains “${isolate(content, 24)}”.` : '';
   if (!token) return ['Accepted without a token', value || 'The register cannot check who is writing.'];
   return [`Write accepted: token ${token}`, value || `The register now requires token ${token} or higher.`];
 }
