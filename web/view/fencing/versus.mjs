@@ -93,7 +93,8 @@ function beliefOf(story, since) {
     ?? clients.find((client) => client === live?.actor)
     ?? clients[0];
   if (actor?.moment) return clientBelief(actor, actor.moment, story);
-  if (incident && !victim?.diary && incident.grant.to >= since && victim !== live?.actor) return provenBelief(incident.grant, story);
+  const isOnAxis = incident && Math.max(incident.grant.to, incident.believedUntil) >= since;
+  if (isOnAxis && !victim?.diary && victim !== live?.actor) return provenBelief(incident.grant, story);
   if (live && !live.actor.diary) return provenBelief(live, story);
   return {
     headline: 'No client is running.',
