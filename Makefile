@@ -108,7 +108,7 @@ test test-packages test-processes test-examples: export GORACE += atexit_sleep_m
 test test-packages check-shortened: export GOGC ?= 800
 
 # Without a seed, the property tests would try other cases in each run.
-test test-packages check-shortened: export RAPID_SEED ?= 1
+test test-packages check-shortened check-others: export RAPID_SEED ?= 1
 
 # With the race detector, package cluster can take more than 20 minutes on two busy cores.
 test-packages:
@@ -137,10 +137,14 @@ timed-%:
 	@begun=$$(date +%s); $(MAKE) --no-print-directory $*; code=$$?; \
 	echo "---- make $* took $$(($$(date +%s) - begun)) s"; exit $$code
 
+# These options of grep select the tests of the WAITING packages from a list of scripts/tests.sh. Those
+# tests have deadlines in real time, so they must not run in the first group, which has a low priority in CI.
+WAITING_TESTS = $(foreach package,$(WAITING),-e ' $(package)/[^/]*$$')
+
 # The race detector would make all these tests too slow, so it runs only the tests of concurrent code
 # that short mode hardly exercises.
 check-shortened:
-	scripts/tests.sh shortened | grep -Ev '^Test(Mutants_AreCaught|Search|Sim) ' | scripts/tests.sh only -timeout 20m
+	scripts/tests.sh shortened | grep -Ev '^Test(Mutants_AreCaught|Search|Sim) ' | grep -v $(WAITING_TESTS) | scripts/tests.sh only -timeout 20m
 	$(if $(RACE),go test $(RACE) -timeout 20m ./cluster ./httpapi -run '^Test(Lives|Overload|CatchUp)_|NoticesDisconnect')
 
 # The search and the simulation are seeded here, so that a failure can be repeated exactly.
@@ -152,6 +156,7 @@ check-mutants:
 
 # For the browser tests, -v shows which of them were skipped.
 check-others:
+	scripts/tests.sh shortened | grep $(WAITING_TESTS) | scripts/tests.sh only -timeout 20m
 	go -C examples test -timeout 20m ./batch-sync
 	go test -timeout 20m ./httpapi -tls
 	go -C bench/peers test .
