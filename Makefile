@@ -140,11 +140,12 @@ timed-%:
 # These options of grep select the tests of the WAITING packages from a list of scripts/tests.sh. Those
 # tests have deadlines in real time, so they must not run in the first group, which has a low priority in CI.
 WAITING_TESTS = $(foreach package,$(WAITING),-e ' $(package)/[^/]*$$')
+timed-check-shortened: export WITHOUT_WAITING = 1
 
 # The race detector would make all these tests too slow, so it runs only the tests of concurrent code
 # that short mode hardly exercises.
 check-shortened:
-	scripts/tests.sh shortened | grep -Ev '^Test(Mutants_AreCaught|Search|Sim) ' | grep -v $(WAITING_TESTS) | scripts/tests.sh only -timeout 20m
+	scripts/tests.sh shortened | grep -Ev '^Test(Mutants_AreCaught|Search|Sim) ' $(if $(WITHOUT_WAITING),| grep -v $(WAITING_TESTS)) | scripts/tests.sh only -timeout 20m
 	$(if $(RACE),go test $(RACE) -timeout 20m ./cluster ./httpapi -run '^Test(Lives|Overload|CatchUp)_|NoticesDisconnect')
 
 # The search and the simulation are seeded here, so that a failure can be repeated exactly.
