@@ -22,6 +22,10 @@ func TestVersionOf(t *testing.T) {
 		if got := versionOf(tt.released, &debug.BuildInfo{Main: debug.Module{Version: tt.built}}); got != tt.want {
 			t.Errorf("with the release %q and the module version %q, got %q, want %q", tt.released, tt.built, got, tt.want)
 		}
+		replaced := debug.Module{Version: "v0.0.0", Replace: &debug.Module{Version: tt.built}}
+		if got := versionOf(tt.released, &debug.BuildInfo{Main: replaced}); got != tt.want {
+			t.Errorf("with the release %q and a replacement of version %q, got %q, want %q", tt.released, tt.built, got, tt.want)
+		}
 	}
 }
 

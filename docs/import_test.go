@@ -64,6 +64,17 @@ func main() { _, err := client.New(client.Config{Servers: []string{"127.0.0.1:1"
 	if out := s.run(t, "theirs", tool); !strings.Contains(out, "leasehold v0.1.0 ") {
 		t.Errorf("the tool printed %q, want version v0.1.0", out)
 	}
+
+	// The branches point to a new commit, because Go would otherwise select the tag.
+	commit := s.run(t, "host/team/leasehold.git", `commit=$(git commit-tree -p v0.1.0 -m later 'v0.1.0^{tree}')
+		git branch autumn $commit; git branch course/autumn $commit; echo $commit`)[:12]
+	for _, ref := range []string{"autumn", "course/autumn", commit[:8]} {
+		s.run(t, "theirs", "rm go.mod go.sum && go mod init theirs")
+		s.run(t, "theirs", strings.ReplaceAll(require, "v0.1.0", ref))
+		if out := s.run(t, "theirs", "go list -f '{{.Module}}' leasehold/client"); !strings.Contains(out, commit) {
+			t.Errorf("the import of %s selected %q, want commit %s", ref, out, commit)
+		}
+	}
 }
 
 // newUser simulates a user who has Go and git, but no copy of this repository.
