@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"unicode"
@@ -97,5 +98,34 @@ func TestWrongToken_IsCalledAMistakeOnlyIfTheSenderHoldsTheLease(t *testing.T) {
 			strings.Contains(p.Detail, "mistyped") != tc.mistake {
 			t.Errorf("%s: got %d %s: %s; want 410 lease_lost (mentions a mistyped token: %v)", name, p.Status, p.Code, p.Detail, tc.mistake)
 		}
+	}
+}
+
+// The test reads the bytes that curl shows, not the decoded detail.
+func TestExampleInAnError_ExplainsItsBackslashes(t *testing.T) {
+	s := newServer(t, newFake())
+	for _, tc := range []struct{ path, mistake string }{
+		{"/v1/acquire", "name=a&holder=<b>"},
+		{"/v1/renew", "'{name:a}'"},
+		{"/v1/release", "{name:a}"},
+		{"/v1/batch", "{calls:[]}"},
+		{"/v1/transfer", ""},
+	} {
+		shown := do(t, s, "POST", tc.path, tc.mistake).Body.String()
+		example := regexp.MustCompile(`\{\\.*?\}`).FindString(shown)
+		if example == "" || !strings.Contains(shown, "leave out the backslashes") || strings.Contains(shown, `\u00`) {
+			t.Errorf("%s with %q: got %s; want an example whose escapes are explained", tc.path, tc.mistake, shown)
+		}
+		withSpaces := strings.Replace(example, "{", " {\n ", 1)
+		for _, pasted := range []string{example, withSpaces, `"` + example + `"`} {
+			if got := do(t, s, "POST", tc.path, pasted).Body.String(); !strings.Contains(got, "remove the backslashes") {
+				t.Errorf("%s with %s: got %s; want the advice to remove the backslashes", tc.path, pasted, got)
+			}
+		}
+	}
+
+	_, body, _ := strings.Cut(do(t, s, "GET", "/", "").Body.String(), " -d '")
+	if w := do(t, s, "POST", "/v1/acquire", strings.TrimSuffix(body, "'\n")); w.Code != 200 {
+		t.Errorf("the command at the end of GET /: got %d %s, want 200", w.Code, w.Body)
 	}
 }
