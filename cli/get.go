@@ -50,7 +50,7 @@ func (p *program) printLease(l wire.Lease) error {
 		t.row("reopens", fmt.Sprintf("%s: a lock delay of %v started at index %d", reopens(l), millis(l.LockDelayMillis), l.CoolingSince))
 	}
 	if l.State == wire.StateShared {
-		t.row("slots", fmt.Sprintf("%d held; to see them, run: %s", l.SlotsHeld, listSlotsCommand(l.Name)))
+		t.row("slots", fmt.Sprintf("%d held; to see them, run: %s", l.SlotsHeld, p.listSlotsCommand(l.Name)))
 	}
 	if l.Generation != 0 {
 		t.row("generation", number(l.Generation))

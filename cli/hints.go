@@ -3,22 +3,51 @@ package cli
 import (
 	"fmt"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
+
+	"leasehold/internal/plain"
 )
 
 // This file recognizes common mistakes in a command line, and says what to type instead.
 
-// unknownCommand returns the message for a name that is not one of the commands. It suggests the
+// suggest returns a command line that runs this program against the same cluster as the current
+// command. The arguments must already be quoted.
+func (p *program) suggest(command string, args ...string) string {
+	words := []string{plain.Word(p.name), command}
+	if runtime.GOOS == "windows" { // PowerShell passes the whole path, and does not run a quoted path
+		words[0] = "leasehold"
+	}
+	if a := p.access; a != nil {
+		servers := strings.Join(a.servers.Value(), ",")
+		for _, flag := range [][2]string{{"--server", servers}, {"--cluster-id", a.clusterID}, {"--ca", a.ca}, {"--key-file", a.keyFile}} {
+			if flag[1] != "" {
+				words = append(words, flag[0], plain.Word(flag[1]))
+			}
+		}
+		if a.noDiscovery {
+			words = append(words, "--no-discovery")
+		}
+	}
+	return strings.Join(append(words, args...), " ")
+}
+
+// unknownCommand returns the message for a first argument that is not a command. It suggests the
 // most similar command, if the name could be a typing mistake.
-func unknownCommand(name string, commands []*urfave.Command) string {
+func (p *program) unknownCommand(args urfave.Args, commands []*urfave.Command) string {
+	name := args.First()
 	message := fmt.Sprintf("unknown command %q", name)
 	switch name {
 	case "start", "stop", "restart", "kill", "pause", "resume", "partition", "isolate", "heal", "wipe":
-		return fmt.Sprintf("%s; to control a local cluster, run: leasehold cluster %s", message, name)
+		line := p.suggest("cluster")
+		for _, arg := range args.Slice() {
+			line += " " + plain.Word(arg)
+		}
+		return message + "; to control a local cluster, run: " + line
 	}
 	best, limit := "", min(2, len(name)/2)
 	for _, c := range commands {

@@ -10,6 +10,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 	"leasehold/lease"
 )
 
@@ -76,7 +77,7 @@ func (p *program) printMembers(ctx context.Context, cl *client.API, cluster wire
 		t.row(m.ID, m.Address, m.Suffrage, responds, behind, memberNote(m, cluster.Leader))
 	}
 	nodes := p.reachableMembers(ctx, cl, cluster)
-	t.row(faultToleranceNote(cluster, nodes))
+	t.row(p.faultToleranceNote(cluster, nodes))
 	if note := levelNote(cluster, nodes); note != "" {
 		t.row(note)
 	}
@@ -138,7 +139,7 @@ func levelNote(c wire.Cluster, nodes []node) string {
 }
 
 // faultToleranceNote says whether the cluster can lose one more voter, and what to do if not.
-func faultToleranceNote(c wire.Cluster, nodes []node) string {
+func (p *program) faultToleranceNote(c wire.Cluster, nodes []node) string {
 	if c.Voters == 0 {
 		return "the node that responded is not in a cluster yet; \"leasehold status\" shows what it is waiting for"
 	}
@@ -175,7 +176,7 @@ func faultToleranceNote(c wire.Cluster, nodes []node) string {
 		text += fmt.Sprintf("the cluster tolerates %d more failures", spare)
 	}
 	if len(silent) > 0 {
-		text += fmt.Sprintf(". If %s is permanently lost, run: leasehold members remove %s", strings.Join(silent, " or "), silent[0])
+		text += fmt.Sprintf(". If %s is permanently lost, run: %s", strings.Join(silent, " or "), p.suggest("members remove", plain.Operand(silent[0])))
 	}
 	return text
 }

@@ -57,7 +57,7 @@ func TestFaultToleranceNote_DoesNotCountAVoterThatCannotReadTheData(t *testing.T
 		2: "3 voters, 3 reachable (n3 cannot read the data until upgraded), a majority is 2: one more failure stops the cluster",
 	} {
 		nodes := []node{{Node: wire.Node{ID: "n1"}, status: wire.Status{Level: 2, StateLevel: stateLevel}}}
-		if got := faultToleranceNote(c, nodes); got != want {
+		if got := new(program).faultToleranceNote(c, nodes); got != want {
 			t.Errorf("with data of level %d, the note is %q, want %q", stateLevel, got, want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 	"leasehold/lease"
 )
 
@@ -85,7 +86,7 @@ func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 	}
 	err := call(p, c, f.access, send, p.printWritten)
 	if errors.Is(err, client.ErrUnknown) {
-		return errors.Join(err, fmt.Errorf("to see whether the value was written, run: leasehold register get %s", name))
+		return errors.Join(err, fmt.Errorf("to see whether the value was written, run: %s", p.suggest("register get", plain.Operand(name))))
 	}
 	return err
 }

@@ -78,7 +78,7 @@ func TestRun_UsageErrors(t *testing.T) {
 		{"aquire a", `unknown command "aquire"; did you mean "acquire"?`},
 		{"Stauts", `did you mean "status"?`},
 		{"register pt a", `leasehold register: unknown command "pt"; did you mean "put"?`},
-		{"kill n1", "run: leasehold cluster kill"},
+		{"kill n1", "run: leasehold cluster kill n1\n"},
 		{"get a --server n2", `server "n2" is a node ID, not an address; with the default ports, use 127.0.0.1:8002`},
 		{"fault cut --for 1s --server leader", `server "leader" is a role`},
 		{"status --server 8002", "use 127.0.0.1:8002"},

@@ -1,12 +1,11 @@
 package cli
 
 import (
-	"fmt"
-
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 	"leasehold/lease"
 )
 
@@ -47,4 +46,6 @@ func (f *slotFlags) count(c *urfave.Context, name string) (int, error) {
 func isShared(l *wire.Lease) bool { return l != nil && l.State == wire.StateShared }
 
 // listSlotsCommand returns the command line that shows the slots of a lease.
-func listSlotsCommand(name string) string { return fmt.Sprintf("leasehold list --prefix '%s~'", name) }
+func (p *program) listSlotsCommand(name string) string {
+	return p.suggest("list", "--prefix", plain.Word(name+"~"))
+}

@@ -5,6 +5,8 @@
 //     all of its own output through a Writer.
 //   - Only the program's format strings may contain a newline or a tab. [Fprintf], [Sprintf] and
 //     [Errorf] escape both characters in their arguments.
+//
+// [Word] and [Operand] quote such text in a command that the user may paste into a shell.
 package plain
 
 import (

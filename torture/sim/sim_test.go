@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leasehold/faults"
+	"leasehold/internal/plain"
 	"leasehold/internal/replay/seeded"
 	"leasehold/lease"
 	"leasehold/torture/check"
@@ -178,7 +179,7 @@ func howToReplay(c Config, file string) string {
 		if path, err := filepath.Abs(file); err == nil {
 			file = path
 		}
-		args += " -schedule " + file
+		args += " -schedule " + plain.Word(file)
 	} else if !*withFaults {
 		args += " -faults=false"
 	}

@@ -5,8 +5,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"leasehold/internal/plain"
 )
 
 // invocation describes how the user runs this program, so that advice can be pasted into their shell.
@@ -105,16 +106,14 @@ func sequence(commands ...string) string {
 	return strings.Join(commands, " && ")
 }
 
-var plainWord = regexp.MustCompile(`^([\w./:,-][\w./:=,-]*)?$`)
-
 // assignment returns the text that sets an environment variable in a POSIX shell, or on Windows in
 // PowerShell.
 func assignment(name, value string) string {
 	switch {
 	case onWindows:
 		return "$env:" + name + "='" + strings.ReplaceAll(value, "'", "''") + "'"
-	case plainWord.MatchString(value):
-		return name + "=" + value
+	case value == "":
+		return name + "="
 	}
-	return name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "'"
+	return name + "=" + plain.Word(value)
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"leasehold/internal/plain"
 	"leasehold/internal/replay/seeded"
 	"leasehold/torture/internal/oracle"
 )
@@ -54,7 +55,7 @@ const coveringSeeds = 1000
 func arguments(test string, seed uint64, file string, name oracle.Name) string {
 	args := fmt.Sprintf("./torture/internal/swarm -v -timeout 0 -run Test%s -args -%s -seed %d -oracle %s", test, strings.ToLower(test), seed, name)
 	if file != "" {
-		return args + " -plan " + file
+		return args + " -plan " + plain.Word(file)
 	}
 	if *crashes {
 		args += " -crashes"

@@ -1,0 +1,24 @@
+package plain
+
+import (
+	"regexp"
+	"strings"
+)
+
+var literalWord = regexp.MustCompile(`^[\w./:,-][\w./:=,-]*$`)
+
+// Word returns text as one word of a command for a POSIX shell. It adds quotes only if necessary.
+func Word(text string) string {
+	if literalWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+// Operand is like [Word] for the last argument of a command, which must not be taken for a flag.
+func Operand(text string) string {
+	if strings.HasPrefix(text, "-") {
+		return "-- " + Word(text)
+	}
+	return Word(text)
+}
