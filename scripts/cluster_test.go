@@ -238,7 +238,7 @@ func TestCluster_Members_LostDisk(t *testing.T) {
 	c.do(t, "start").expect(t, 0, " leads at ")
 	c.do(t, "kill", "n3").expect(t, 0)
 	c.loseData(t, "n3")
-	c.do(t, "start", "n3").expect(t, 1, "n3 is a member with another data directory", "members remove n3", "scripts/cluster.sh replace n3")
+	c.do(t, "start", "n3").expect(t, 1, "n3 is a member with another data directory", "members remove n3\n", "scripts/cluster.sh replace n3\n")
 	c.do(t, "remove", "n3").expect(t, 0, "removed n3", "2 voters, 2 reachable")
 	c.do(t, "add").expect(t, 0, "n3 starts at ", "3 voters, 3 reachable")
 	servers := "127.0.0.1:" + c.port[:len(c.port)-1]

@@ -21,7 +21,7 @@ need() {
   local program
   for program; do
     command -v "$program" >/dev/null ||
-      die "$program is required but not installed. Install it, for example with: sudo apt-get install $program, or: brew install $program"
+      die "$program is required but not installed. Install it, for example with: sudo apt-get install $program"$'\n'"On macOS: brew install $program"
   done
 }
 

@@ -18,7 +18,7 @@ check() {
 echo 'lint: gofumpt'
 unformatted=$("${gofumpt[@]}" -l .) || failed=1
 if [[ $unformatted ]]; then
-  printf 'These files are not formatted. Run make fmt.\n%s\n' "$unformatted"
+  printf 'These files are not formatted. Run: make fmt\n%s\n' "$unformatted"
   failed=1
 fi
 
