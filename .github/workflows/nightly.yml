@@ -53,3 +53,26 @@ jobs:
         with: {go-version: '1.26', check-latest: true}
       # A repetition takes about 3 minutes: about 2 hours.
       - run: scripts/tests.sh repeat 40
+
+  # The other jobs use the oldest supported versions, but a newcomer installs the newest.
+  newest:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with: {go-version: stable, check-latest: true}
+      - uses: actions/setup-python@v6
+        with: {python-version: '3.x', check-latest: true}
+      - uses: actions/setup-node@v6
+        with: {node-version: latest, check-latest: true}
+      - run: make test
+      # GitHub sets the variable CI, so these tests also fail if Go does not fit the seeded runtime.
+      - name: Check that replay is exact
+        if: ${{ !cancelled() }}
+        run: go test -trimpath -count=1 -timeout 30m ./torture/internal/swarm ./torture/sim -run '^TestSeededRuns_'
+      - name: Test the Python and TypeScript clients
+        if: ${{ !cancelled() }}
+        run: |
+          python3 -m pip install eventlet gevent h11 hatchling mypy pytest
+          make check-clients
