@@ -313,12 +313,15 @@ export function windowOf({ t, events, actors, live, incident }) {
   return { from, to: Math.max(end, from + minSpan) };
 }
 
+/** @param {Write} write */
+export const isTroublesome = (write) => !write.accepted || write.stale;
+
 /**
  * Returns the write that deserves attention: the latest troublesome one since a time, or else the latest one.
  * @param {Story} story
  * @param {number} since
  */
-export const notableWrite = ({ writes }, since) => writes.findLast((write) => write.t >= since && (!write.accepted || write.stale)) ?? writes.at(-1);
+export const notableWrite = ({ writes }, since) => writes.findLast((write) => write.t >= since && isTroublesome(write)) ?? writes.at(-1);
 
 /**
  * Returns the milliseconds that are left of the live grant, and its TTL. Each is NaN if it is unknown.
