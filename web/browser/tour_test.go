@@ -105,10 +105,12 @@ func (p *page) takeStep(step string) {
 		eval[bool](p, "document.getElementById('run').id = '', true")
 		p.waitForText("#tour article", collapseSpaces(want))
 	}
-	if strings.Contains(step, "**If you chose 1:**") {
-		p.waitForText(".explanation", "If you chose 1")
+	// The choices may have scrolled away, so words must follow each number.
+	if strings.Contains(step, "**If you chose 1") {
+		p.waitForText("#tour", " is right: ")
+		p.waitForText(".explanation", "If you chose 1 (")
 	} else if strings.Contains(step, "**Predict:**") {
-		p.waitForText("#tour", "Your prediction was right")
+		p.waitForText("#tour", "Your prediction was right: ")
 	}
 	p.waitForNoText("#tour", "If you chose 2")
 	p.waitForNoText("#tour", "If you chose 3")
@@ -131,6 +133,10 @@ func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 		p.saveTourPicture(i+1, "before")
 		p.takeStep(step)
 		p.checkUncovered(pictures[view])
+		if strings.Contains(step, "stale_token") {
+			p.waitFor(`/accepted \d+ \d+ rejected/.test([...document.querySelectorAll('.chart svg > g:last-child text')]
+				.sort((a, b) => Math.round(a.getBoundingClientRect().x - b.getBoundingClientRect().x)).map((e) => e.textContent).join(' '))`)
+		}
 		p.saveTourPicture(i+1, "done")
 		if strings.Contains(step, "**Replay last election**") {
 			p.checkAccessibility("the tour")
@@ -141,6 +147,9 @@ func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 	}
 	p.clickIn("#tour", "Freeze a client")
 	p.waitForText(".guide", "Freeze a client")
+	p.click("Tour")
+	p.clickIn("#tour", "Figure 8")
+	p.waitForText("dialog", "“Freeze a client” is still open")
 }
 
 func TestPlayground_LetsAStudentEditAndSkipSteps(t *testing.T) {

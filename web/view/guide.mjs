@@ -21,12 +21,17 @@ const tour = { name: 'Take the tour', icon: 'play', pitch: 'Predict what a lease
 const numerals = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine'];
 
 /**
- * Plays a scenario, and offers to switch the mode before and after it.
+ * Plays a scenario, and offers to switch the mode before and after it. If the scenario cannot start, a dialog says why.
  * @param {App} app
  * @param {Scenario} scenario
  */
 export async function offerScenario(app, scenario) {
   const { name, manual } = scenario;
+  if (app.run) {
+    const running = app.run.scenario;
+    app.navigate(running.view);
+    return showDialog({ title: name, body: h('p', null, `The scenario “${running.name}” is still open. End it before you start a new scenario.`) });
+  }
   const obstacle = scenario.obstacle(app);
   if (obstacle) return showDialog({ title: name, body: h('p', null, obstacle) });
   const reason = `“${name}” needs ${manual ? 'manual mode, in which no election starts by itself' : 'election timers that fire by themselves'}.`;

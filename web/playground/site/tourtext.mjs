@@ -4,8 +4,9 @@
 //   - Each heading begins a step, and the step's first link to a view of the web UI selects its picture.
 //   - A block of the language "sh" holds commands, and a block of "text" directly after it holds their output.
 //   - A numbered list holds the choices of a question. A step has at most one.
-//   - The paragraph that begins with "Answer 2 is right" explains the right choice.
+//   - The paragraph that begins with "Answer 2 is right:" repeats and explains the right choice.
 //   - A paragraph that begins with "If you chose 1" is meant only for the students who did.
+//   - The name of a scenario in bold becomes a link that starts the scenario. A local web UI has no such links.
 
 /**
  * @typedef {object} Step
