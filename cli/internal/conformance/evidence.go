@@ -138,6 +138,7 @@ const (
 	RivalGranted
 	InputClosed
 	PortsClosed
+	OthersFail // the requests for other leases of the client begin to fail
 )
 
 // record adds an incident to the evidence. Only the trial's goroutine calls it.

@@ -178,6 +178,8 @@ func (c failedCase) incidentLines() (lines []line) {
 			text = fmt.Sprintf("the cluster grants the lease to bob, with token %d", i.Token)
 		case conformance.PortsClosed:
 			text = "all nodes begin to refuse new connections"
+		case conformance.OthersFail:
+			text = "alice's requests for another lease begin to fail"
 		case conformance.InputClosed:
 			text = "alice's main function returns"
 		}
