@@ -58,3 +58,10 @@ test('writes that have room stay at their times', () => {
 test('a stale write does not move to an earlier time while there is room after it', () => {
   assert.equal(draw([[end / 2, 4], [end / 2, 8], [end / 2, 4]])[0].x, 664.5);
 });
+
+test('the reasons for one rejection do not displace another rejection', () => {
+  const repeated = [[10_000, 4], [40_000, 8], [40_200, 4], [80_000, 8], [80_200, 4]];
+  assert.deepEqual(labels(draw(repeated)), ['4 accepted', '8', '4 rejected', '4 rejected']);
+  const twoStaleHolders = [[10_000, 4], [11_000, 6], [40_000, 8], [60_000, 4], [90_000, 6]];
+  assert.deepEqual(labels(draw(twoStaleHolders)), ['4 accepted', '6 accepted', '8', '4 rejected', '6 rejected']);
+});

@@ -30,7 +30,7 @@ export async function offerScenario(app, scenario) {
   if (app.run) {
     const running = app.run.scenario;
     app.navigate(running.view);
-    return showDialog({ title: name, body: h('p', null, `The scenario “${running.name}” is still open. End it before you start a new scenario.`) });
+    return showDialog({ title: name, body: h('p', null, `The scenario “${running.name}” is still open. Continue it, or end it before you start a new scenario.`) });
   }
   const obstacle = scenario.obstacle(app);
   if (obstacle) return showDialog({ title: name, body: h('p', null, obstacle) });

@@ -9,29 +9,44 @@ import { textWidth } from '../shapes.mjs';
 /** @typedef {{write: Write, position: number, before: number, after: number}} Mark It needs room before and after its position. */
 
 /**
- * Places the troublesome writes, the latest first, and then as many others as there is room for.
- * A rejection appears only together with the writes that explain it, however close in time they are: the
- * last stale write that was still accepted with its token, and the write that then raised the highest token.
+ * Places the troublesome writes, and then as many others as there is room for.
  * @param {Write[]} writes
  * @param {Scale} scale
  */
 export function placeWrites(writes, scale) {
   const visible = writes.filter((write) => write.t >= scale.from);
-  const accepted = visible.filter((write) => write.accepted && write.token);
-  const firstAccepted = new Map(accepted.toReversed().map((write) => [write.token, write]));
-  // A stale write that has itself caused a rejection belongs to that rejection.
-  const causes = new Set(visible.filter((write) => !write.accepted).map((write) => firstAccepted.get(write.highest)));
-  const lastStale = new Map(accepted.filter((write) => write.stale && !causes.has(write)).map((write) => [write.token, write]));
+  const troubles = placeTroubles(visible, scale);
+  const others = visible.filter((write) => !isTroublesome(write) && !troubles.some((mark) => mark.write === write));
+  return withoutOverlaps(others.map((write) => markOf(write, scale)), troubles);
+}
+
+/**
+ * Places troublesome writes, the latest first, each together with its reasons, however close in time they are.
+ * @param {Write[]} writes
+ * @param {Scale} scale
+ */
+function placeTroubles(writes, scale) {
+  const troubles = writes.filter(isTroublesome).reverse().map((write) => markOf(write, scale));
   /** @type {Mark[]} */
-  const placed = [];
-  for (const write of [...visible.filter(isTroublesome).reverse(), ...visible.filter((other) => !isTroublesome(other))]) {
-    const reasons = write.accepted ? [] : [lastStale.get(write.token), firstAccepted.get(write.highest)];
-    const group = [...reasons, write].flatMap((other) => (other && other.index <= write.index ? other : []));
-    const missing = group.filter((other) => !placed.some((mark) => mark.write === other));
-    const marks = spread(missing.map((other) => markOf(other, scale)), scale.right);
-    if (!marks.some((mark) => placed.some((other) => overlap(mark, other)))) placed.push(...marks);
+  let placed = [];
+  for (const { write } of withoutOverlaps(troubles)) {
+    const chosen = new Set([write, ...reasonsFor(write, writes), ...placed.map((mark) => mark.write)]);
+    const marks = spread(writes.filter((one) => chosen.has(one)).map((one) => markOf(one, scale)), scale.right);
+    if (Math.round(marks[0].position) >= scale.left) placed = marks;
   }
   return placed;
+}
+
+/**
+ * Returns the writes that explain a rejection: the last stale write that was still accepted with the same
+ * token, and the write that then raised the highest token.
+ * @param {Write} write
+ * @param {Write[]} writes
+ */
+function reasonsFor(write, writes) {
+  if (write.accepted) return [];
+  const earlier = writes.filter((other) => other.accepted && other.token && other.index < write.index);
+  return [earlier.findLast((other) => other.stale && other.token === write.token), earlier.find((other) => other.token === write.highest)];
 }
 
 /** @type {(write: Write, scale: Scale) => Mark} */
@@ -43,6 +58,15 @@ function markOf(write, { x, narrow }) {
 
 /** @type {(a: Mark, b: Mark) => boolean} */
 const overlap = (a, b) => a.position + a.after > b.position - b.before && b.position + b.after > a.position - a.before;
+
+/** @type {(candidates: Mark[], fixed?: Mark[]) => Mark[]} Returns the fixed marks, and each candidate that still has room. */
+function withoutOverlaps(candidates, fixed = []) {
+  const marks = [...fixed];
+  for (const candidate of candidates) {
+    if (!marks.some((mark) => overlap(mark, candidate))) marks.push(candidate);
+  }
+  return marks;
+}
 
 /**
  * Moves marks apart, and keeps their order. They move to the right as far as the axis allows, because
