@@ -119,6 +119,7 @@ type Incident struct {
 	Node  string // for the kinds that concern a node
 	Lease string // set if the incident matters for only one lease
 	Token uint64 // for Revoked and RivalGranted
+	Op    string // for OthersFail
 }
 
 // IncidentKind says what happened in an [Incident].

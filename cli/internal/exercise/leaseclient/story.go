@@ -179,7 +179,7 @@ func (c failedCase) incidentLines() (lines []line) {
 		case conformance.PortsClosed:
 			text = "all nodes begin to refuse new connections"
 		case conformance.OthersFail:
-			text = "alice's requests for another lease begin to fail"
+			text = "alice's attempts to " + i.Op + " another lease begin to fail"
 		case conformance.InputClosed:
 			text = "alice's main function returns"
 		}

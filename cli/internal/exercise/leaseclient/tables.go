@@ -11,8 +11,19 @@ import (
 // This file diagnoses the scenarios of [conformance.Tables]. They count only if the other scenarios
 // of their stage pass, so the mistake lies in how the client handles the result that the row has forced.
 
+// brokenByWaiting has the rule for each violation that a wait for another lease can cause.
+var brokenByWaiting = map[conformance.Violation]int{
+	conformance.SilentLoss: ruleReportLoss,
+	conformance.GaveUp:     ruleRenew,
+	conformance.CallFailed: ruleRetry,
+	conformance.LateReturn: ruleGiveUp,
+}
+
 // failedRow returns an empty explanation if the general diagnosis applies.
 func (c failedCase) failedRow() (rule int, explanation string) {
+	if busy, ok := c.incident(conformance.OthersFail); ok && brokenByWaiting[c.Violation] != 0 {
+		return brokenByWaiting[c.Violation], fmt.Sprintf("This happened while your client was retrying the %s of another lease. One lease must not wait for another, so a request must not block a thread or hold a lock that other leases need.", nouns[busy.Op])
+	}
 	switch c.Violation {
 	case conformance.FalseSuccess:
 		return c.falseSuccess()
