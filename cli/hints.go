@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -18,12 +17,12 @@ import (
 // suggest returns a command line that runs this program against the same cluster as the current
 // command. The arguments must already be quoted.
 func (p *program) suggest(command string, args ...string) string {
-	words := []string{plain.Word(p.name), command}
-	if runtime.GOOS == "windows" { // PowerShell passes the whole path, and does not run a quoted path
-		words[0] = "leasehold"
-	}
+	words := []string{p.name, command}
 	if a := p.access; a != nil {
-		servers := strings.Join(a.servers.Value(), ",")
+		servers := ""
+		if p.defaults == nil { // The variable with the servers may have been set for this command only.
+			servers = strings.Join(p.addresses(a), ",")
+		}
 		for _, flag := range [][2]string{{"--server", servers}, {"--cluster-id", a.clusterID}, {"--ca", a.ca}, {"--key-file", a.keyFile}} {
 			if flag[1] != "" {
 				words = append(words, flag[0], plain.Word(flag[1]))
@@ -45,6 +44,9 @@ func (p *program) unknownCommand(args urfave.Args, commands []*urfave.Command) s
 	case "start", "stop", "restart", "kill", "pause", "resume", "partition", "isolate", "heal", "wipe":
 		line := p.suggest("cluster")
 		for _, arg := range args.Slice() {
+			if strings.HasPrefix(arg, "-") { // that command lacks flags such as --server
+				break
+			}
 			line += " " + plain.Word(arg)
 		}
 		return message + "; to control a local cluster, run: " + line

@@ -52,12 +52,17 @@ func TestAdvice_NamesTheSameProgramAndCluster(t *testing.T) {
 		"register put ACCESS -- -a v": "register get ACCESS -- -a",
 		"get db ACCESS":               "list ACCESS --prefix db~",
 		"members ACCESS":              "members remove ACCESS -- -n",
+		"members --no-discovery":      "members remove ACCESS -- -n",
+		"heal ACCESS":                 "cluster heal",
 		"partition n1,n2":             "cluster partition n1,n2",
 	} {
 		var out strings.Builder
 		Run(t.Context(), words(typed), &out, &out, onlyServers(server))
 		expectPasted(t, out.String(), "run: ", words(want)...)
 	}
+	var out strings.Builder
+	Run(t.Context(), words("release"), &out, &out, onlyServers(server))
+	expectPasted(t, out.String(), "\nsee ", words("release --help")...)
 }
 
 func TestAdvice_QuotesPaths(t *testing.T) {

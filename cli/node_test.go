@@ -229,7 +229,7 @@ func (s *server) expectFailure(t *testing.T, code int, want string) {
 			messages = append(messages, strings.TrimSuffix(line, "\n"))
 		}
 	}
-	if code == exitUsage && len(messages) == 2 && strings.HasPrefix(messages[1], "see leasehold serve --help") {
+	if code == exitUsage && len(messages) == 2 && strings.Contains(messages[1], " serve --help") {
 		messages = messages[:1]
 	}
 	if len(messages) != 1 || !strings.HasPrefix(messages[0], "leasehold") || !strings.Contains(messages[0], want) {

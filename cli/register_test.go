@@ -153,7 +153,7 @@ func TestRun_RegisterPut_UnknownOutcome(t *testing.T) {
 		respond(w, 504, wire.Problem{Code: "outcome_unknown", Detail: "leadership was lost"})
 	})
 	run(t, server, "register", "put", "a", "v").
-		expect(t, exitError, "", "leasehold: outcome_unknown: leadership was lost\nto see whether the value was written, run: leasehold register get a\n")
+		expect(t, exitError, "", "leasehold: outcome_unknown: leadership was lost\nto see whether the value was written, run: leasehold register get --server "+server+" a\n")
 	if puts != 1 {
 		t.Errorf("the write was sent %d times, want once", puts)
 	}

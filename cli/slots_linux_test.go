@@ -94,7 +94,7 @@ func TestSlots_Refusal_SaysHowToFindTheHolders(t *testing.T) {
 	s := startSingleNode(t)
 	acquireSlot(t, s)
 	for _, line := range []string{"acquire --slots 1 db", "acquire db", "acquire --wait 10ms db", "exec --slots 1 db -- true"} {
-		expectLine(t, s.address, line, exitNotAcquired, "", "run: leasehold list --prefix 'db~'\n")
+		expectLine(t, s.address, line, exitNotAcquired, "", "run: leasehold list --server "+s.address+" --prefix 'db~'\n")
 	}
 }
 

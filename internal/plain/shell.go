@@ -2,15 +2,19 @@ package plain
 
 import (
 	"regexp"
+	"runtime"
 	"strings"
 )
 
 var literalWord = regexp.MustCompile(`^[\w./:,-][\w./:=,-]*$`)
 
-// Word returns text as one word of a command for a POSIX shell. It adds quotes only if necessary.
+// Word returns text as one word of a command for the user's shell. It adds quotes only if necessary.
 func Word(text string) string {
 	if literalWord.MatchString(text) {
 		return text
+	}
+	if runtime.GOOS == "windows" { // cmd.exe knows only double quotes, which a path cannot contain
+		return `"` + text + `"`
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -61,6 +61,14 @@ func (i invocation) program() string {
 	return "leasehold"
 }
 
+// ProgramName returns what the user types to run leasehold again, given the first word of its command line.
+func ProgramName(called string) string {
+	if !onWindows {
+		return plain.Word(called)
+	}
+	return invocation{executable: called}.program() // PowerShell passes the whole path, and does not run a quoted path
+}
+
 // name returns what the user types to run this command.
 func (i invocation) name() string {
 	if i.wrapper != "" {
