@@ -62,9 +62,10 @@ func (x *labNodes) elect(candidates ...string) (leader string) {
 	x.t.Helper()
 	c := http.Client{Timeout: testTimeout}
 	elections, due := 0, time.Now()
+	var latestTerm uint64 // of these elections; the winner of an earlier term is about to step down
 	x.nodes[candidates[0]].until(x.t, "a candidate is elected", func() bool {
 		for _, leader = range candidates {
-			if st := x.status(leader); st.Role == "leader" {
+			if st := x.status(leader); st.Role == "leader" && st.Term >= latestTerm {
 				return st.AppliedIndex > 0
 			}
 		}
@@ -73,8 +74,13 @@ func (x *labNodes) elect(candidates ...string) (leader string) {
 		}
 		next := x.nodes[candidates[elections%len(candidates)]]
 		if r, err := c.Post("http://"+next.address+"/v1/timeout", "", nil); err == nil {
-			r.Body.Close()
+			defer r.Body.Close()
 			if r.StatusCode == http.StatusOK { // a node refuses until its cluster has formed
+				var election wire.Timeout
+				if err := json.NewDecoder(r.Body).Decode(&election); err != nil {
+					x.t.Fatal(err)
+				}
+				latestTerm = max(latestTerm, election.Term)
 				elections, due = elections+1, time.Now().Add(time.Second)
 			}
 		}
