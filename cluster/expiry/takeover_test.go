@@ -87,7 +87,7 @@ func TestKeeper_Begin_ServesBeforeAllIsArmed(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			proposed = append(proposed, c.(lease.Expire).Name)
-			go done(true)
+			t.Cleanup(func() { done(false) }) // nothing applies the command, so it stays in flight
 		}, nil)
 		k.Begin(2, table.Snapshot())
 		k.Observe(apply(lease.Release{Name: "released", Holder: "h", Token: released.Lease.Grant.Token}))
