@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	urfave "github.com/urfave/cli/v2"
@@ -12,6 +13,7 @@ import (
 	"leasehold/cluster"
 	"leasehold/httpapi"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/oserr"
 	"leasehold/internal/plain"
 	"leasehold/lease"
 )
@@ -64,7 +66,11 @@ func (p *program) inspectCommand() *urfave.Command {
 		UsageText: "leasehold inspect --data DIR [--from INDEX] [--limit N]",
 		Description: `Shows which node the directory belongs to, its Raft log and its snapshots. The command
 changes nothing. If the node is running, the command requests the log entries from the node
-instead of reading the log files.`,
+instead of reading the log files.
+
+The directory of a stopped node is checked for damage as it is when the node starts. A snapshot
+that cannot be decoded is marked as DAMAGED in the output, with exit code 0. Any other damage
+is reported as an error, with exit code 1.`,
 		Flags: append([]urfave.Flag{
 			&urfave.StringFlag{Name: "data", Destination: &f.data, Usage: "read the data directory `DIR`"},
 			&urfave.Uint64Flag{Name: "from", Destination: &f.from, Usage: "start at the log entry with this `INDEX`", DefaultText: "the first entry"},
@@ -84,7 +90,7 @@ func (p *program) inspect(c *urfave.Context, f *inspectFlags) error {
 	}
 	in, err := cluster.Inspect(f.data, f.from, f.limit)
 	if err != nil {
-		return err
+		return oserr.WithRemedy(err)
 	}
 	shown := inspectionOf(in)
 	if in.InUse {
@@ -93,9 +99,21 @@ func (p *program) inspect(c *urfave.Context, f *inspectFlags) error {
 		}
 	}
 	if f.json {
-		return p.printJSON(shown)
+		err = p.printJSON(shown)
+	} else {
+		err = p.printInspection(shown)
 	}
-	return p.printInspection(shown)
+	if err != nil || in.Damage == nil {
+		return err
+	}
+	if shown.hasDamagedSnapshot() {
+		return nil // The output reports this damage, and scripts that read it expect exit code 0.
+	}
+	return oserr.WithRemedy(fmt.Errorf("data directory %s: %w", f.data, in.Damage))
+}
+
+func (in inspection) hasDamagedSnapshot() bool {
+	return slices.ContainsFunc(in.Snapshots, func(s snapshot) bool { return s.Damage != "" })
 }
 
 // runningLog requests the log from a running node.
@@ -175,6 +193,9 @@ func (p *program) printInspection(in inspection) error {
 			what = "DAMAGED: " + s.Damage
 		}
 		t.row(s.Path, what)
+	}
+	if in.hasDamagedSnapshot() {
+		t.row("remedy", "see "+oserr.RecoveryPage)
 	}
 	if err := t.flush(); err != nil || len(in.Log.Entries) == 0 {
 		return err

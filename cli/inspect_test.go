@@ -150,6 +150,27 @@ func TestInspect_Snapshots(t *testing.T) {
 	}
 }
 
+// A link to itself stands for a file that cannot be opened, because permissions do not restrict root.
+func TestInspectAndServe_FileThatCannotBeOpened_IsNotDamage(t *testing.T) {
+	t.Parallel()
+	u := newUsedDirWithSnapshots(t)
+	newest := filepath.Join("snapshots", filepath.Base(snapshotsIn(t, u.path)[1]))
+	for _, name := range []string{"node.json", "raft.db", "snapshots", newest + "/meta.json", newest + "/state.bin"} {
+		path := u.copy(t)
+		remove(name)(t, path)
+		if err := os.Symlink(filepath.Base(name), filepath.Join(path, name)); err != nil {
+			t.Fatal(err)
+		}
+		s := startAsync(t, path, u.address)
+		s.expectFailure(t, exitError, "symbolic links")
+		shown := run(t, "", "inspect", "--data", path)
+		shown.expect(t, exitError, "", "symbolic links")
+		if text := s.stderr.String() + shown.stdout + shown.stderr; strings.Contains(strings.ToLower(text), "damaged") {
+			t.Errorf("%s cannot be opened, and serve or inspect reports damage:\n%s", name, text)
+		}
+	}
+}
+
 // For a damaged log, inspect prints a one-line error that names the damaged file.
 func TestInspect_DamagedLog(t *testing.T) {
 	t.Parallel()

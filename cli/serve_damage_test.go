@@ -3,7 +3,6 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"leasehold/internal/oserr"
 )
 
 // damage is one way to corrupt a data directory.
@@ -166,6 +167,15 @@ func (d damage) check(t *testing.T, u usedDir, flags ...string) {
 			t.Errorf("the error does not name the directory %s", path)
 		}
 		before.unchanged(t, path)
+		isDamage := !strings.Contains(d.want, "this version of leasehold")
+		if strings.HasSuffix(s.stderr.String(), ". "+oserr.Remedy+"\n") != isDamage {
+			t.Errorf("the node printed %q, want the remedy only for damage (%v)", s.stderr.String(), isDamage)
+		}
+		shown, _ := inspect(t, path)
+		sameError := shown.code == exitError && strings.HasSuffix(s.stderr.String(), shown.stderr)
+		if !sameError && !strings.Contains(shown.stdout, "DAMAGED") {
+			t.Errorf("inspect exited with %d and printed %q, want the node's error or a marked snapshot", shown.code, shown.stderr)
+		}
 	})
 }
 
@@ -285,15 +295,7 @@ func TestServe_FreshLog_Refuses(t *testing.T) {
 			freshLog(t, path)
 			before := contents(t, path)
 			startAsync(t, path, tt.u.address).expectFailure(t, exitError, tt.want)
-			// Without a snapshot, the node detects the missing entries only after it has opened the
-			// log. Opening raft.db increments its transaction counter, so the comparison excludes
-			// that file.
-			after := contents(t, path)
-			delete(before, "raft.db")
-			delete(after, "raft.db")
-			if !maps.Equal(after, before) {
-				t.Error("the refused start changed the data directory")
-			}
+			before.unchanged(t, path)
 			// The node starts again once its original log is restored.
 			edit("raft.db", func([]byte) []byte { return []byte(contents(t, tt.u.path)["raft.db"]) })(t, path)
 			tt.u.serves(t, path)
@@ -388,6 +390,7 @@ func TestServe_DamagedSegment_Refuses(t *testing.T) {
 		{"cut to nothing", inSegment(cut(0)), ".wal is damaged"},
 		{"removed", func(t *testing.T, path string) { remove(segment(t, path))(t, path) }, ".wal is missing"},
 		{"all removed", remove("log"), ".wal is missing"},
+		{"raft.db without a list", freshLog, ".wal has entries, but is newer than the list of segments in raft.db"},
 		{"raft.db removed", remove("raft.db"), "raft.db is missing"},
 	} {
 		d.check(t, u)

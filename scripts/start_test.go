@@ -69,6 +69,31 @@ func TestStart_ExplainsOtherFlagsAndLostData(t *testing.T) {
 	c.do(t, "start").expect(t, 0, "the cluster starts empty")
 }
 
+func TestStart_DamagedNode_IsReplacedOnlyBesideAnIntactMajority(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts the cluster several times")
+	}
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	for _, file := range []string{"raft.db", "node.json"} {
+		c.do(t, "kill", "n2").expect(t, 0)
+		c.write(t, "n2/"+file)
+		c.do(t, "start", "n2").expect(t, 1, file+" is damaged", "scripts/cluster.sh replace n2\n")
+		c.do(t, "status").expect(t, 0, "scripts/cluster.sh replace n2\n")
+		c.do(t, "replace", "n2").expect(t, 0, "3 voters, 3 reachable")
+	}
+
+	c.do(t, "stop").expect(t, 0)
+	c.write(t, "n1/raft.db", "n2/raft.db")
+	refused := c.do(t, "start")
+	refused.expect(t, 1, "The data of n1 n2 is damaged", "docs/operate/recovery.md\n")
+	for _, advice := range []string{" replace ", " wipe", "remove the member"} {
+		if strings.Contains(refused.text, advice) {
+			t.Errorf("start suggests %q for a damaged majority:\n%s", advice, refused.text)
+		}
+	}
+}
+
 func (c *cluster) pid(t *testing.T, node string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(c.folder, node+".pid"))

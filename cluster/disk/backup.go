@@ -52,6 +52,9 @@ func (f *Folder) replay(readSnapshot func(io.Reader) error, apply func(*raft.Log
 			return fmt.Errorf("%s: %w", newest.Path, newest.Err)
 		}
 	}
+	if err := checkRecord(state, newest.Index); err != nil {
+		return err
+	}
 	return replayLog(state, newest.Index, newest.Term, apply)
 }
 

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,35 +25,52 @@ func (f *Folder) check() (Identity, error) {
 	}
 	state, err := f.readState(identity.Version)
 	if errors.Is(err, fs.ErrNotExist) {
-		if identity.Formed {
-			return identity, fmt.Errorf("%s is missing; this node has taken part in a cluster, and starting without its Raft state could lose committed entries", databaseFile)
-		}
-		return identity, nil // the first start was interrupted
+		return identity, f.checkWithoutDatabase(identity)
 	}
 	if err != nil {
 		return identity, err
 	}
 	defer state.Close()
-	return identity, f.checkState(state)
+	return identity, f.checkState(identity, state)
+}
+
+// checkWithoutDatabase accepts a directory without raft.db only if its first start was interrupted. The
+// identity alone does not show that, because a node that joins stores entries before it saves Formed.
+func (f *Folder) checkWithoutDatabase(identity Identity) error {
+	snapshots, err := f.snapshotNames("")
+	if err == nil {
+		err = f.checkNoSegments()
+	}
+	hasData := len(snapshots) > 0 || oserr.IsDamage(err)
+	if identity.Formed || hasData {
+		return oserr.Damagef("%s is missing, although this node has taken part in a cluster", databaseFile)
+	}
+	return err
 }
 
 // checkState verifies that the snapshots are intact, that the newest snapshot covers every gap in
-// the log, and that the saved term is plausible.
-func (f *Folder) checkState(state *raftState) error {
+// the log, that the data which raft.db and node.json record exists, and that the saved term is plausible.
+func (f *Folder) checkState(identity Identity, state *raftState) error {
 	newest, err := f.checkSnapshots()
 	if err != nil {
 		return err
 	}
 	indexes, err := state.indexes()
 	if err != nil {
-		return fmt.Errorf("read %s: %w", state.file(), cause(err))
+		return oserr.Unusable(state.file(), err)
 	}
 	before := uint64(0)
 	for _, i := range indexes {
 		if i > before+1 && i-1 > newest.Index {
-			return fmt.Errorf("the log has no entries from %d to %d, and the newest snapshot ends at %d: the entries in between are lost", before+1, i-1, newest.Index)
+			return oserr.Damagef("%s has no entries from %d to %d, and %s/ covers only the entries up to %d: the entries in between are lost", state.file(), before+1, i-1, snapshotsDir, newest.Index)
 		}
 		before = i
+	}
+	if err := checkRecord(state, newest.Index); err != nil {
+		return err
+	}
+	if identity.Formed && max(before, newest.Index) == 0 {
+		return oserr.Damagef("this node has been a member of a cluster, but its log is empty: neither %s nor %s/ has any data", state.file(), snapshotsDir)
 	}
 	return checkTerms(state, before, newest.Term)
 }
@@ -68,8 +86,8 @@ const maxElections = 1 << 32
 func checkTerms(state *raftState, last, snapshotTerm uint64) error {
 	term, err := state.readUint64(termKey)
 	voteTerm, voteErr := state.readUint64(voteTermKey)
-	if err := errors.Join(err, voteErr); err != nil {
-		return fmt.Errorf("%s is damaged: %w", databaseFile, err)
+	if err := cmp.Or(err, voteErr); err != nil {
+		return err
 	}
 	var entry raft.Log
 	if last > 0 {
@@ -78,10 +96,10 @@ func checkTerms(state *raftState, last, snapshotTerm uint64) error {
 		}
 	}
 	if most := max(entry.Term, snapshotTerm) + maxElections; term > most || voteTerm > most {
-		return fmt.Errorf("%s is damaged: its term %d is implausibly far ahead of the last entry's term %d", databaseFile, max(term, voteTerm), entry.Term)
+		return oserr.Damagef("%s is damaged: its term %d is implausibly far ahead of the last entry's term %d", databaseFile, max(term, voteTerm), entry.Term)
 	}
 	if term, least := max(term, voteTerm), max(entry.Term, snapshotTerm); term < least {
-		return fmt.Errorf("%s has term %d, but the log or a snapshot has term %d: the file is damaged or belongs to another data directory, and this node's vote is lost", databaseFile, term, least)
+		return oserr.Damagef("%s has term %d, but the log or a snapshot has term %d: the file is damaged or belongs to another data directory, and this node's vote is lost", databaseFile, term, least)
 	}
 	return nil
 }
@@ -122,7 +140,7 @@ func (f *Folder) checkEmpty() error {
 			if empty {
 				continue
 			}
-			return fmt.Errorf("contains %s but no %s; the directory is damaged or is a partial copy of another node's data", name, identityFile)
+			return oserr.Damagef("contains %s but no %s; the directory is damaged or is a partial copy of another node's data", name, identityFile)
 		default:
 			return fmt.Errorf("contains %q, which is not leasehold data; use an empty directory", name)
 		}

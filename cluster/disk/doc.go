@@ -24,6 +24,9 @@
 // have acknowledged. A node that started with part of its state missing could cause the loss of
 // committed entries.
 //
+// raft.db and the files beside it must agree in both directions. The snapshot (snapshot_record.go) and
+// the segments that raft.db records must exist, and no segment with entries may be newer than its list.
+//
 // # Interrupted writes
 //
 // After a crash, a snapshot may exist beside the log that it should have replaced, or a vote may be

@@ -17,7 +17,8 @@ import (
 // A data directory contains:
 //
 //	node.json    the Identity of the node that owns the directory
-//	raft.db      Raft's term and vote (a bbolt database); in format version 1 also the log
+//	raft.db      Raft's term and vote, and a record of the other files (a bbolt database);
+//	             in format version 1 also the log
 //	log/         Raft's log in format version 2 (package segments)
 //	snapshots/   the two latest snapshots
 const (
@@ -126,16 +127,16 @@ func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 	if err := f.makePrivate(snapshotsDir); err != nil {
 		return nil, err
 	}
-	// If the previous process was killed just after it renamed a snapshot, the new name is not
-	// durable yet. It must be durable before this process deletes the entries that the snapshot
-	// covers.
-	if err := syncDir(f.path(snapshotsDir)); err != nil {
-		return nil, fmt.Errorf("fsync %s: %w", snapshotsDir, cause(err))
-	}
 	if err := f.removeUnfinishedSnapshots(); err != nil {
 		return nil, fmt.Errorf("remove unfinished snapshots: %w", cause(err))
 	}
-	snapshots, err := f.openSnapshotStore(f.Logger.Named("snapshots"))
+	// The previous process may have been killed just after it renamed a snapshot, or may have been an
+	// older version that keeps no record.
+	record := &snapshotRecord{stable: state.bolt}
+	if err := f.settleSnapshots(record); err != nil {
+		return nil, err
+	}
+	snapshots, err := f.openSnapshotStore()
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +146,7 @@ func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 	}
 	return &Stores{
 		Name: "data directory " + f.Path,
-		Log:  state, Stable: state.bolt, Snapshots: snapshotFiles{snapshots, f},
+		Log:  state, Stable: state.bolt, Snapshots: snapshotFiles{snapshots, f, record},
 		Identity: identity,
 		Save: func(id Identity) error {
 			id.Version = f.version(identity)
@@ -153,6 +154,7 @@ func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 		},
 		Missing: func() error { return cmp.Or(f.missing(opened), state.missing()) },
 		Close:   state.Close,
+		record:  record,
 	}, nil
 }
 
@@ -194,15 +196,18 @@ func readIdentity(path string) (Identity, error) {
 	err = json.Unmarshal(data, &stored)
 	id := stored.Identity
 	if err != nil || id.ID == "" || id.Incarnation == "" {
-		return id, fmt.Errorf("%s is damaged (%d bytes)", identityFile, len(data))
+		return id, oserr.Damagef("%s is damaged (%d bytes)", identityFile, len(data))
 	}
-	if id.Version < versionDatabase || id.Version > versionLevels {
+	if id.Version > versionLevels {
 		return id, fmt.Errorf("%s has format version %d, but this version of leasehold supports only %d to %d", identityFile, id.Version, versionDatabase, versionLevels)
 	}
 	if id.Version == versionLevels {
 		id.Version = stored.LogVersion
 	}
-	if id.Version != versionDatabase && id.Version != versionSegments {
+	if id.Version < versionDatabase {
+		return id, oserr.Damagef("%s is damaged: it does not name the format of the log", identityFile)
+	}
+	if id.Version > versionSegments {
 		return id, fmt.Errorf("%s has log_version %d, but this version of leasehold supports only %d and %d", identityFile, id.Version, versionDatabase, versionSegments)
 	}
 	return id, nil

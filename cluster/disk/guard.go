@@ -37,8 +37,12 @@ func Guard(s *Stores, node Node) (*Guarded, error) {
 	with := *s
 	g := &Guarded{Stores: &with, node: node, writes: writeTracker{written: node.Written}}
 	cache := &logCache{LogStore: &logStore{s.Log, g}}
-	with.Log, with.Stable = cache, raftfix.StableStore(&stableStore{s.Stable, g}, node.TermBegins, node.Voted)
+	stable := &stableStore{s.Stable, g, "Raft's term and vote"}
+	with.Log, with.Stable = cache, raftfix.StableStore(stable, node.TermBegins, node.Voted)
 	with.Save = func(id Identity) error { return g.writes.do(func() error { return s.Save(id) }) }
+	if s.record != nil {
+		s.record.stable = &stableStore{s.record.stable, g, "the index of a snapshot"}
+	}
 	return g, nil
 }
 
@@ -47,7 +51,8 @@ func Guard(s *Stores, node Node) (*Guarded, error) {
 // stops the node instead, with a clear error.
 type stableStore struct {
 	raft.StableStore
-	disk *Guarded
+	disk    *Guarded
+	content string // what is saved through this store, for error messages
 }
 
 func (s *stableStore) GetUint64(key []byte) (uint64, error) {
@@ -67,7 +72,7 @@ func (s *stableStore) Set(key, value []byte) error {
 // goroutine, which belongs to Raft.
 func (s *stableStore) stopOn(err error) error {
 	if err != nil {
-		s.disk.node.Fail(fmt.Errorf("save Raft's term and vote: %w", err))
+		s.disk.node.Fail(fmt.Errorf("save %s: %w", s.content, err))
 		runtime.Goexit()
 	}
 	return nil

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -8,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"github.com/hashicorp/raft"
 
@@ -24,6 +24,9 @@ type Contents struct {
 	Term     uint64 // the latest term that the node has seen
 	Vote     string // the candidate for which the node last voted
 	VoteTerm uint64 // the term of that vote
+	// Damage is the damage for which [Folder.Open] would refuse the directory although its log can be
+	// read. It is nil if there is none, or if the directory is in use.
+	Damage error
 }
 
 // Read reads the data directory without changing it, and passes the log to readLog. It does not
@@ -31,7 +34,9 @@ type Contents struct {
 func (f *Folder) Read(readLog func(raft.LogStore) error) (Contents, error) {
 	identity, err := readIdentity(f.path(identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return Contents{}, fmt.Errorf("%s is not the data directory of a node: %s is missing", f.Path, identityFile)
+		if err = f.checkEmpty(); !oserr.IsDamage(err) {
+			return Contents{}, fmt.Errorf("%s is not the data directory of a node: %s is missing", f.Path, identityFile)
+		}
 	}
 	if err != nil {
 		return Contents{}, fmt.Errorf("data directory %s: %w", f.Path, err)
@@ -49,11 +54,8 @@ func (f *Folder) readContents(c *Contents, readLog func(raft.LogStore) error) er
 		c.InUse = true
 		return nil
 	}
-	if errors.Is(err, fs.ErrNotExist) && c.Identity.Formed {
-		return fmt.Errorf("%s is missing", databaseFile)
-	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return f.checkWithoutDatabase(c.Identity)
 	}
 	if err != nil {
 		return err
@@ -61,14 +63,22 @@ func (f *Folder) readContents(c *Contents, readLog func(raft.LogStore) error) er
 	defer state.Close()
 	term, err := state.readUint64(termKey)
 	voteTerm, voteErr := state.readUint64(voteTermKey)
-	if err := errors.Join(err, voteErr); err != nil {
-		return fmt.Errorf("%s is damaged: %w", databaseFile, err)
+	if err := cmp.Or(err, voteErr); err != nil {
+		return err
 	}
 	c.Term, c.VoteTerm = term, voteTerm
 	if vote, err := state.bolt.Get([]byte(voteKey)); err == nil {
 		c.Vote = string(vote)
 	}
-	return readLog(state)
+	if err := f.checkState(c.Identity, state); oserr.IsDamage(err) {
+		c.Damage = err
+	} else if err != nil {
+		return err
+	}
+	if err := readLog(state); err != nil {
+		return cmp.Or(c.Damage, err)
+	}
+	return nil
 }
 
 // SnapshotFile describes a snapshot in a data directory.
@@ -76,7 +86,7 @@ type SnapshotFile struct {
 	Path        string // relative to the data directory
 	Index, Term uint64
 	Size        int64 // size of the state in bytes
-	Err         error // why the snapshot cannot be read, or nil
+	Err         error // the damage of the snapshot, or nil
 }
 
 // ReadSnapshots reads the snapshots, newest first, and passes the state in each snapshot to
@@ -90,8 +100,10 @@ func (f *Folder) ReadSnapshots(readState func(SnapshotFile, io.Reader) error) ([
 		if errors.Is(file.Err, fs.ErrNotExist) && f.isReplaced(name) {
 			continue
 		}
-		if errors.Is(file.Err, syscall.EMFILE) || errors.Is(file.Err, syscall.ENFILE) {
-			return nil, oserr.Unusable(file.Path, file.Err) // The caller would report damage.
+		if file.Err != nil {
+			if err := oserr.Unusable(file.Path, file.Err); !oserr.IsDamage(err) {
+				return nil, err // The caller would take file.Err for damage.
+			}
 		}
 		files = append(files, file)
 	}

@@ -1,9 +1,12 @@
 package disk
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc64"
+	"io"
 	"io/fs"
 	"math"
 	"os"
@@ -33,8 +36,8 @@ const (
 // openSnapshotStore returns Raft's store, which must only create and open snapshots. It takes every directory
 // with a meta.json for a snapshot, so a copy would make it list or delete the wrong snapshot. It is therefore
 // told to keep all snapshots, and snapshotFiles does the listing and deleting.
-func (f *Folder) openSnapshotStore(logger hclog.Logger) (raft.SnapshotStore, error) {
-	store, err := raft.NewFileSnapshotStoreWithLogger(f.Path, math.MaxInt, withoutWarnings{logger})
+func (f *Folder) openSnapshotStore() (raft.SnapshotStore, error) {
+	store, err := raft.NewFileSnapshotStoreWithLogger(f.Path, math.MaxInt, withoutWarnings{f.Logger.Named("snapshots")})
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", snapshotsDir, cause(err))
 	}
@@ -51,11 +54,6 @@ func (withoutWarnings) Warn(string, ...any) {}
 // has the entries between the two.
 func (f *Folder) checkSnapshots() (newest raft.SnapshotMeta, err error) {
 	names, err := f.snapshotNames("")
-	if err != nil || len(names) == 0 {
-		return newest, err
-	}
-	// This store does not log: the caller reports the error.
-	store, err := f.openSnapshotStore(hclog.NewNullLogger())
 	if err != nil {
 		return newest, err
 	}
@@ -63,24 +61,41 @@ func (f *Folder) checkSnapshots() (newest raft.SnapshotMeta, err error) {
 		if i >= snapshotsKept && f.partlyDeleted(name) {
 			continue
 		}
-		meta, state, err := store.Open(name)
-		if err == nil {
-			state.Close() // Open has read the whole state and verified its checksum
-			// The metadata has no checksum, but the snapshot's name repeats the term and index.
-			if meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
-				err = fmt.Errorf("meta.json does not match the snapshot's name: it has ID %s, term %d and index %d", meta.ID, meta.Term, meta.Index)
-			} else if meta.Version < raft.SnapshotVersionMin || meta.Version > raft.SnapshotVersionMax {
-				err = fmt.Errorf("meta.json has the unsupported version %d", meta.Version)
-			}
-		}
+		meta, err := f.checkSnapshot(name)
 		if err != nil {
-			return newest, oserr.Unusable("snapshot "+filepath.Join(snapshotsDir, name), cause(err))
+			return newest, oserr.Unusable("snapshot "+filepath.Join(snapshotsDir, name), err)
 		}
 		if meta.Index > newest.Index {
-			newest = *meta
+			newest = meta.SnapshotMeta
 		}
 	}
 	return newest, nil
+}
+
+// checkSnapshot verifies one snapshot. It does not use Raft's store, which writes a test file into the
+// directory.
+func (f *Folder) checkSnapshot(name string) (storedMeta, error) {
+	path := filepath.Join(snapshotsDir, name)
+	meta, err := f.readSnapshotMeta(path)
+	if err != nil {
+		return meta, err
+	}
+	// The metadata has no checksum, but the snapshot's name repeats the term and index.
+	if meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
+		return meta, fmt.Errorf("%s does not match the snapshot's name: it has ID %s, term %d and index %d", metaFile, meta.ID, meta.Term, meta.Index)
+	}
+	if meta.Version < raft.SnapshotVersionMin || meta.Version > raft.SnapshotVersionMax {
+		return meta, fmt.Errorf("%s has the unsupported version %d", metaFile, meta.Version)
+	}
+	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
+	file := f.readSnapshot(path, func(_ SnapshotFile, state io.Reader) error {
+		_, err := io.Copy(sum, state)
+		return err
+	})
+	if file.Err == nil && !bytes.Equal(sum.Sum(nil), meta.CRC) {
+		return meta, fmt.Errorf("%s does not match the checksum in %s", stateFile, metaFile)
+	}
+	return meta, file.Err
 }
 
 // partlyDeleted reports whether a file of the snapshot is missing. This is not damage if two newer
@@ -92,14 +107,12 @@ func (f *Folder) partlyDeleted(name string) bool {
 	})
 }
 
-// removeUnfinishedSnapshots removes the snapshots that the previous process was writing or deleting
-// when it exited. checkSnapshots has verified all other snapshots.
+// removeUnfinishedSnapshots removes the snapshots that the previous process was writing when it exited.
 func (f *Folder) removeUnfinishedSnapshots() error {
 	unfinished, err := f.snapshotNames(".tmp")
 	for _, name := range unfinished {
 		err = errors.Join(err, f.removeSnapshot(name+".tmp"))
 	}
-	f.removeOldSnapshots()
 	return err
 }
 
@@ -133,16 +146,43 @@ func (f *Folder) removeSnapshot(name string) error {
 	return nil
 }
 
-// readSnapshotMeta reads the metadata of the snapshot at a path relative to the data directory.
-func (f *Folder) readSnapshotMeta(path string) (meta raft.SnapshotMeta, err error) {
+// storedMeta is the content of meta.json, as Raft's store writes it.
+type storedMeta struct {
+	raft.SnapshotMeta
+	CRC []byte // CRC-64 of state.bin
+}
+
+// readSnapshotMeta reads the metadata of the snapshot at a path relative to the data directory. Like
+// Raft's store, it ignores any bytes after the JSON object.
+func (f *Folder) readSnapshotMeta(path string) (meta storedMeta, err error) {
 	data, err := os.ReadFile(filepath.Join(f.path(path), metaFile))
 	if err == nil {
-		err = json.Unmarshal(data, &meta)
+		err = json.NewDecoder(bytes.NewReader(data)).Decode(&meta)
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		err = errors.New("unexpected end of JSON input")
 	}
 	if err != nil {
 		return meta, fmt.Errorf("%s: %w", metaFile, cause(err))
 	}
 	return meta, nil
+}
+
+// newestSnapshot returns the metadata of the newest snapshot, or nil if there is no snapshot.
+func (f *Folder) newestSnapshot() (*raft.SnapshotMeta, error) {
+	names, err := f.snapshotNames("")
+	for _, name := range names {
+		path := filepath.Join(snapshotsDir, name)
+		meta, err := f.readSnapshotMeta(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // Another goroutine has deleted it. At a start, checkSnapshots has ruled this out.
+		}
+		if err != nil {
+			return nil, oserr.Unusable("snapshot "+path, err)
+		}
+		return &meta.SnapshotMeta, nil
+	}
+	return nil, err
 }
 
 // snapshotFiles adds listing and deletion to Raft's store. It also cleans up after a failed snapshot. When
@@ -151,24 +191,17 @@ func (f *Folder) readSnapshotMeta(path string) (meta raft.SnapshotMeta, err erro
 type snapshotFiles struct {
 	raft.SnapshotStore
 	folder *Folder
+	record *snapshotRecord
 }
 
 // List returns only the newest snapshot. If Raft cannot open that snapshot when it starts, it would
 // otherwise continue with an older one, although the log may lack the entries between the two.
 func (s snapshotFiles) List() ([]*raft.SnapshotMeta, error) {
-	names, err := s.folder.snapshotNames("")
-	for _, name := range names {
-		path := filepath.Join(snapshotsDir, name)
-		meta, err := s.folder.readSnapshotMeta(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // Another goroutine has deleted it. At a start, checkSnapshots has ruled this out.
-		}
-		if err != nil {
-			return nil, oserr.Unusable("snapshot "+path, err)
-		}
-		return []*raft.SnapshotMeta{&meta}, nil
+	newest, err := s.folder.newestSnapshot()
+	if newest == nil {
+		return nil, err
 	}
-	return nil, err
+	return []*raft.SnapshotMeta{newest}, nil
 }
 
 func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
@@ -176,7 +209,7 @@ func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft
 	if err != nil {
 		return nil, err
 	}
-	file := &snapshotFile{sink, s.folder, filepath.Join(s.folder.path(snapshotsDir), sink.ID()+".tmp")}
+	file := &snapshotFile{sink, s.folder, s.record, filepath.Join(s.folder.path(snapshotsDir), sink.ID()+".tmp")}
 	// Raft has just created both files of the snapshot. It fsyncs their content, but not their names.
 	if err := syncDir(file.unfinished); err != nil {
 		return nil, errors.Join(err, file.Cancel())
@@ -187,6 +220,7 @@ func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft
 type snapshotFile struct {
 	raft.SnapshotSink
 	folder     *Folder
+	record     *snapshotRecord
 	unfinished string // the directory of the snapshot until it is complete
 }
 
@@ -195,11 +229,7 @@ func (s *snapshotFile) Close() error {
 	if err := s.removeOnError(s.SnapshotSink.Close()); err != nil {
 		return err
 	}
-	if err := syncDir(s.folder.path(snapshotsDir)); err != nil { // Raft omits this on Windows.
-		return err
-	}
-	s.folder.removeOldSnapshots()
-	return nil
+	return s.folder.settleSnapshots(s.record)
 }
 
 func (s *snapshotFile) Cancel() error { return s.removeOnError(s.SnapshotSink.Cancel()) }

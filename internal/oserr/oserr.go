@@ -7,8 +7,6 @@ package oserr
 
 import (
 	"errors"
-	"fmt"
-	"io/fs"
 	"runtime"
 	"slices"
 	"syscall"
@@ -29,16 +27,6 @@ var onWindows = map[syscall.Errno][]syscall.Errno{
 func Is(err error, unix syscall.Errno) bool {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	return errors.Is(err, unix) || runtime.GOOS == "windows" && slices.Contains(onWindows[unix], errno)
-}
-
-// Unusable returns the error for stored data that could not be read. It calls the data damaged only if the
-// content is wrong or a part is missing. An error of the system, such as a lack of file descriptors, says
-// nothing about the content, and an operator must not discard good data because of it.
-func Unusable(name string, err error) error {
-	if errno, ok := errors.AsType[syscall.Errno](err); ok && !errors.Is(errno, fs.ErrNotExist) {
-		return fmt.Errorf("read %s: %w", name, errno)
-	}
-	return fmt.Errorf("%s is damaged: %w", name, err)
 }
 
 // RetryWhileOpen runs a file operation. Windows refuses to replace or delete a file that another command

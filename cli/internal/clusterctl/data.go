@@ -42,9 +42,16 @@ func (d *directory) contents(node, dir string) (names []string) {
 }
 
 // hasData reports whether the directory with the node's name contains the data of that node.
-func (d *directory) hasData(node string) bool {
+func (d *directory) hasData(node string) bool { return d.owner(node) == node }
+
+// owner returns the ID in the node.json of the directory with the node's name, or "" if that file is
+// missing or damaged.
+func (d *directory) owner(node string) string {
 	var identity struct{ ID string }
-	return json.Unmarshal([]byte(d.text(filepath.Join(node, "node.json"))), &identity) == nil && identity.ID == node
+	if json.Unmarshal([]byte(d.text(filepath.Join(node, "node.json"))), &identity) != nil {
+		return ""
+	}
+	return identity.ID
 }
 
 // inUse reports whether any process has the node's data open. Such a process locks raft.db.
@@ -62,9 +69,9 @@ func (d *directory) inUse(node string) bool {
 func ownFiles(node string) []string { return []string{node + ".log", node + ".pid", node + ".flags"} }
 
 // deleteNode deletes the files that the node and this command have written, each by name. A directory
-// that contains any other file is kept.
-func (d *directory) deleteNode(node string) {
-	hasData := d.hasData(node)
+// that contains any other file is kept, and so is data whose owner is not that node.
+func (d *directory) deleteNode(node, owner string) {
+	hasData := owner == node
 	for _, name := range d.contents(node, ".") {
 		switch {
 		case name == "node.json": // it identifies the other files as the node's data, so it is deleted last

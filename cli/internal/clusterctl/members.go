@@ -1,6 +1,7 @@
 package clusterctl
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"slices"
@@ -113,7 +114,9 @@ func (c *cluster) takeOut(node string) error {
 	if c.inUse(node) {
 		return failf("%s has left the cluster, but its data was not deleted, because a process is still using it", node)
 	}
-	c.deleteNode(node)
+	// The leader has confirmed that the cluster does not need this data, so it is deleted even if its
+	// node.json is damaged.
+	c.deleteNode(node, cmp.Or(c.owner(node), node))
 	if exists(c.path(node)) {
 		c.printf("the directory %s was kept because it contains other files", c.path(node))
 	}

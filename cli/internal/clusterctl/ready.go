@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"leasehold/internal/oserr"
 	"leasehold/internal/plain"
 )
 
@@ -116,6 +117,7 @@ func (c *cluster) failedStart() error {
 		c.stopGateway()
 	}
 	c.unlock()
+	message += c.lostDataAdvice(c.statuses(procs.running()))
 	message += plain.Sprintf("%d of %d nodes are running and ", len(procs.running()), len(c.nodes))
 	if leader := c.leader(); leader != "" {
 		return failf("%s%s is the leader, so the cluster is available without %s.", message, leader, exited)
@@ -126,6 +128,7 @@ func (c *cluster) failedStart() error {
 func (c *cluster) whyExited(node string) plain.Lines {
 	message := plain.Sprintf("%s exited during startup. The last lines of %s:", node, c.path(node+".log"))
 	for line := range strings.Lines(c.lastLines(node, 3)) {
+		line, _, _ = strings.Cut(line, " "+oserr.Remedy) // lostDataAdvice is more specific
 		message += plain.Sprintf("\n  %s", strings.TrimRight(line, "\r\n"))
 	}
 	return message

@@ -105,7 +105,7 @@ func (c *cluster) wipe() error {
 	}
 	c.stopGateway()
 	for _, node := range c.nodes {
-		c.deleteNode(node)
+		c.deleteNode(node, c.owner(node))
 	}
 	c.deleteFiles(filesOfLiveCluster...)
 	c.deleteFiles(slow.file(), manual.file(), "size")

@@ -8,6 +8,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
@@ -21,7 +22,13 @@ func (f writableFiles) Create(dir, name string, _ uint64) (types.WritableFile, e
 	return f.OpenWriter(dir, name)
 }
 
-var segmentName = regexp.MustCompile(`^[0-9]{20}-[0-9a-f]{16}\.wal$`)
+var segmentName = regexp.MustCompile(`^[0-9]{20}-([0-9a-f]{16})\.wal$`)
+
+// segmentID returns the ID in a name that matches segmentName. Each new segment gets a higher ID.
+func segmentID(name string) uint64 {
+	id, _ := strconv.ParseUint(segmentName.FindStringSubmatch(name)[1], 16, 64) // 16 digits always fit
+	return id
+}
 
 // ListDir lists only segments. raft-wal calls the log corrupt if any other name ends in ".wal".
 func (f writableFiles) ListDir(dir string) ([]string, error) {

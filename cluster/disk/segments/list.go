@@ -24,6 +24,9 @@ const (
 	endKey  = "LogEndsAt"
 )
 
+// listName describes the list in error messages.
+const listName = "the list of segments in raft.db"
+
 // list stores the list of segments for raft-wal. The last segment is the tail, and it is the only
 // segment that is not sealed. A rotation has these steps:
 //
@@ -63,12 +66,41 @@ func (l *list) Load(string) (types.PersistentState, error) {
 	s := storedList{FilledFrom: math.MaxUint64}
 	if len(data) > 0 {
 		if err := json.Unmarshal(data, &s); err != nil || len(s.Segments) == 0 {
-			return types.PersistentState{}, errors.New("the list of segments is damaged")
+			return types.PersistentState{}, oserr.Damagef("%s is damaged", listName)
 		}
 		l.recordChange(s.PersistentState, nil)
 	}
 	l.filledFrom = min(s.FilledFrom, s.NextSegmentID)
 	return s.PersistentState, nil
+}
+
+// loadCurrent loads the list, and verifies that no newer segment has entries, because raft-wal would
+// delete that segment. A segment is listed before its first entry is written, so no crash leaves such a
+// file. An unlisted segment that is older than the list only remains from an interrupted deletion.
+func (l *list) loadCurrent() (types.PersistentState, error) {
+	s, err := l.Load(l.Dir)
+	if err != nil {
+		return s, err
+	}
+	dir := filepath.Base(l.Dir)
+	names, err := writableFiles{l.Files}.ListDir(l.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return s, oserr.Unusable(dir, err)
+	}
+	for _, name := range names {
+		if segmentID(name) < s.NextSegmentID {
+			continue
+		}
+		data, err := l.read(name)
+		if err != nil {
+			return s, l.fileError(name, err)
+		}
+		// scan may fail on a file that was never filled completely, but it counts only complete writes.
+		if found, _ := (image{data: data}).scan(); found.entries > 0 {
+			return s, oserr.Damagef("%s has entries, but is newer than %s: the list is damaged or is an earlier copy", filepath.Join(dir, name), listName)
+		}
+	}
+	return s, nil
 }
 
 // CommitState implements types.MetaStore.
@@ -211,7 +243,7 @@ func (l *list) saveEnd(last uint64) error { return l.Stable.SetUint64([]byte(end
 func (l *list) fileError(name string, err error) error {
 	name = filepath.Join(filepath.Base(l.Dir), name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s is missing", name)
+		return oserr.Damagef("%s is missing", name)
 	}
 	return oserr.Unusable(name, err)
 }

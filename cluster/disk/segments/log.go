@@ -2,6 +2,7 @@ package segments
 
 import (
 	"errors"
+	"path/filepath"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -9,6 +10,8 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"leasehold/internal/oserr"
 )
 
 // Config describes where and how a log is stored.
@@ -38,7 +41,7 @@ type Log struct {
 // any interrupted write or rotation. Every entry of the returned log is durable.
 func Open(c Config) (*Log, error) {
 	l := &list{Config: c}
-	s, err := l.Load(c.Dir)
+	s, err := l.loadCurrent()
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +71,7 @@ func Open(c Config) (*Log, error) {
 // Read opens a log read-only. It changes nothing.
 func Read(c Config) (*Log, error) {
 	l := &list{Config: c}
-	s, err := l.Load(c.Dir)
+	s, err := l.loadCurrent()
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +81,11 @@ func Read(c Config) (*Log, error) {
 	if _, _, err := l.check(s); err != nil {
 		return nil, err
 	}
-	return l.open(readOnlyFiles{&limitedFiles{VFS: c.Files}})
+	log, err := l.open(readOnlyFiles{&limitedFiles{VFS: c.Files}})
+	if err != nil {
+		return nil, oserr.Unusable(filepath.Base(c.Dir)+"/ or "+listName, err)
+	}
+	return log, nil
 }
 
 // repair checks all segments, discards an interrupted write, and completes an interrupted rotation.

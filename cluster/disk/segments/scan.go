@@ -43,8 +43,8 @@ type contents struct {
 	index     int // offset of the segment's index (its table of offsets), or 0 if it is not sealed
 }
 
-// scan parses a segment and verifies all its checksums. The returned contents are valid if the
-// error is nil or errInterrupted.
+// scan parses a segment and verifies all its checksums. If it returns an error, the contents
+// describe the complete writes before that error.
 func (m image) scan() (contents, error) {
 	data := m.data
 	var committed, read contents

@@ -1,0 +1,51 @@
+package clusterctl
+
+import (
+	"strings"
+
+	"leasehold/httpapi/wire"
+	"leasehold/internal/oserr"
+	"leasehold/internal/plain"
+)
+
+// This file recognizes the nodes whose data is lost or damaged, and says what to do about them.
+
+// hasReportedDamage reports whether the node's last start has ended with a report of damage. It reads the
+// log, because a check of the data directory would lock out a node that is starting.
+func (d *directory) hasReportedDamage(node string) bool {
+	return strings.Contains(d.lastLines(node, 1), oserr.Remedy)
+}
+
+// whyDataIsLost returns a node's explanation if it waits for an operator because it has lost its data
+// directory, and otherwise "".
+func whyDataIsLost(s wire.Status) string {
+	if strings.Contains(s.Waiting, " members remove ") {
+		return s.Waiting
+	}
+	return ""
+}
+
+// lostDataAdvice returns lines that say what to do about the members whose data is lost or damaged.
+func (c *cluster) lostDataAdvice(statuses map[string]wire.Status) (lines plain.Lines) {
+	lost := c.nodes.where(func(node string) bool { return whyDataIsLost(statuses[node]) != "" })
+	damaged := c.nodes.where(c.hasReportedDamage)
+	damaged = damaged.without(c.processesOf(damaged).live()...)
+	if len(damaged) > 0 && 2*(len(damaged)+len(lost)) >= len(c.nodes) {
+		return plain.Sprintf(`The data of %s is damaged, and no majority of intact nodes remains.
+Keep all data directories, and follow %s
+`, damaged, oserr.RecoveryPage)
+	}
+	if 2*len(lost) >= len(c.nodes) {
+		return plain.Sprintf(`The data of %s is lost. The other nodes are not a majority, so they can neither elect a leader nor replace a member.
+To start again with an empty cluster: %s
+To keep the remaining data: see "Back up and restore" in docs/operate/recovery.md
+`, lost, c.startOver(len(c.nodes)))
+	}
+	for _, node := range lost {
+		lines += plain.Sprintf("The data of %s is lost. To make it a new member: %s\n", node, c.command("replace "+node))
+	}
+	for _, node := range damaged {
+		lines += plain.Sprintf("The data of %s is damaged. While the other nodes have a leader, make it a new member: %s\n", node, c.command("replace "+node))
+	}
+	return lines
+}
