@@ -134,6 +134,20 @@ func TestFolder_DataWithoutADatabase_IsDamage(t *testing.T) {
 	})
 }
 
+// One changed bit turns the first index of the list into 0, which also stands for an empty log.
+func TestFolder_FirstIndexOfZero_DoesNotHideTheLog(t *testing.T) {
+	f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger()}
+	s, err := f.Open()
+	succeed(t, err)
+	succeed(t, s.Log.StoreLog(&raft.Log{Index: 1}), s.Save(Identity{ID: "n1", Incarnation: "i", Formed: true}), s.Close())
+	before := string(contentOf(t, f))
+	after := strings.ReplaceAll(before, `"MinIndex":1,`, `"MinIndex":0,`)
+	if after == before {
+		t.Fatal("raft.db has no first index to change")
+	}
+	succeed(t, os.WriteFile(f.path(databaseFile), []byte(after), 0o600), reopen(f))
+}
+
 // The power fails before and after each fsync of a directory, and during and after each write of the
 // record. Package segments tests the steps inside a change of the log.
 func TestRecord_PowerCutAtAnyStep_NeverRefuses(t *testing.T) {
