@@ -28,6 +28,12 @@ func TestServe_InvalidIdentityFile_Refuses(t *testing.T) {
 		{"cut", edit("node.json", half), "node.json is damaged"},
 		{"empty", edit("node.json", cut(0)), "node.json is damaged (0 bytes)"},
 		{"removed", remove("node.json"), "contains log but no node.json"},
+		{"removed beside a foreign file", func(t *testing.T, path string) {
+			if err := os.Rename(filepath.Join(path, "node.json"), filepath.Join(path, "aside")); err != nil {
+				t.Fatal(err)
+			}
+		}, "contains log but no node.json"},
+		{"the other format", other("version", 1), "log/ has entries, but node.json says that the log is in raft.db"},
 		{"no id", other("id", ""), "node.json is damaged"},
 		{"another version", other("version", 4), "node.json has format version 4, but this version of leasehold supports only 1 to 3"},
 	} {

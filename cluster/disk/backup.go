@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/internal/raftfix"
+	"leasehold/internal/oserr"
 )
 
 // Replay reads the state with which a stopped node would start. It calls readSnapshot with the
@@ -26,14 +27,7 @@ func (f *Folder) Replay(readSnapshot func(io.Reader) error, apply func(*raft.Log
 }
 
 func (f *Folder) replay(readSnapshot func(io.Reader) error, apply func(*raft.Log) error) error {
-	identity, err := readIdentity(f.path(identityFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("does not belong to a node: %s is missing", identityFile)
-	}
-	if err != nil {
-		return err
-	}
-	state, err := f.readState(identity.Version)
+	state, err := f.stateToReplay()
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is missing", databaseFile)
 	}
@@ -56,6 +50,29 @@ func (f *Folder) replay(readSnapshot func(io.Reader) error, apply func(*raft.Log
 		return err
 	}
 	return replayLog(state, newest.Index, newest.Term, apply)
+}
+
+// stateToReplay opens the Raft state. A backup needs node.json only for the format of the log, so the loss
+// of that file must not cost the only copy of the data.
+func (f *Folder) stateToReplay() (*raftState, error) {
+	identity, err := readIdentity(f.path(identityFile))
+	switch isMissing := errors.Is(err, fs.ErrNotExist); {
+	case err == nil:
+		return f.readState(identity.Version)
+	case isMissing && !f.hasRaftFiles():
+		return nil, fmt.Errorf("does not belong to a node: %s is missing", identityFile)
+	case !isMissing && !oserr.IsDamage(err):
+		return nil, err
+	}
+	state, err := f.readState(versionDatabase)
+	if err != nil {
+		return nil, err
+	}
+	if last, err := state.LastIndex(); err == nil && last > 0 {
+		return state, nil
+	}
+	state.Close()
+	return f.readState(versionSegments)
 }
 
 // replayLog calls apply with each entry that follows the snapshot with the given index and term.

@@ -85,3 +85,17 @@ func TestFolder_Create_Interrupted_LeavesAnUnusableDirectory(t *testing.T) {
 		t.Errorf("List returned %+v, %v, want one snapshot with the index and term that were passed to Create", kept, err)
 	}
 }
+
+func TestFolder_Replay_DoesNotNeedTheIdentity(t *testing.T) {
+	withEachLogStore(t, func(t *testing.T, f *Folder, s *Stores) {
+		succeed(t, s.Close(), os.Truncate(f.path(identityFile), 0))
+		for _, identity := range []string{"empty", "missing"} {
+			entries := 0
+			err := f.Replay(nil, func(*raft.Log) error { entries++; return nil })
+			if err != nil || entries != 9 {
+				t.Errorf("node.json is %s: Replay read %d entries and returned %v, want 9 entries", identity, entries, err)
+			}
+			succeed(t, os.RemoveAll(f.path(identityFile)))
+		}
+	})
+}

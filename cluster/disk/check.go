@@ -37,20 +37,27 @@ func (f *Folder) check() (Identity, error) {
 // checkWithoutDatabase accepts a directory without raft.db only if its first start was interrupted. The
 // identity alone does not show that, because a node that joins stores entries before it saves Formed.
 func (f *Folder) checkWithoutDatabase(identity Identity) error {
-	snapshots, err := f.snapshotNames("")
-	if err == nil {
-		err = f.checkNoSegments()
-	}
-	hasData := len(snapshots) > 0 || oserr.IsDamage(err)
-	if identity.Formed || hasData {
+	if identity.Formed || f.hasRaftFiles() {
 		return oserr.Damagef("%s is missing, although this node has taken part in a cluster", databaseFile)
 	}
-	return err
+	return nil
+}
+
+// hasRaftFiles reports whether the directory is known to have raft.db, a snapshot, or a segment with entries.
+func (f *Folder) hasRaftFiles() bool {
+	if _, err := os.Stat(f.path(databaseFile)); err == nil {
+		return true
+	}
+	snapshots, _ := f.snapshotNames("") // Open reports a directory that cannot be read.
+	return len(snapshots) > 0 || f.hasSegments()
 }
 
 // checkState verifies that the snapshots are intact, that the newest snapshot covers every gap in
 // the log, that the data which raft.db and node.json record exists, and that the saved term is plausible.
 func (f *Folder) checkState(identity Identity, state *raftState) error {
+	if identity.Version == versionDatabase && f.hasSegments() {
+		return oserr.Damagef("%s/ has entries, but %s says that the log is in %s", segmentsDir, identityFile, databaseFile)
+	}
 	newest, err := f.checkSnapshots()
 	if err != nil {
 		return err
@@ -128,6 +135,7 @@ func (f *Folder) checkEmpty() error {
 	if err != nil {
 		return fmt.Errorf("read the directory: %w", cause(err))
 	}
+	var foreign error // reported last, so that it cannot hide damage
 	for _, e := range entries {
 		name := e.Name()
 		switch {
@@ -141,11 +149,11 @@ func (f *Folder) checkEmpty() error {
 				continue
 			}
 			return oserr.Damagef("contains %s but no %s; the directory is damaged or is a partial copy of another node's data", name, identityFile)
-		default:
-			return fmt.Errorf("contains %q, which is not leasehold data; use an empty directory", name)
+		case foreign == nil:
+			foreign = fmt.Errorf("contains %q, which is not leasehold data; use an empty directory", name)
 		}
 	}
-	return nil
+	return foreign
 }
 
 func (f *Folder) isEmpty(name string) (bool, error) {

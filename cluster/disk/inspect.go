@@ -34,7 +34,7 @@ type Contents struct {
 func (f *Folder) Read(readLog func(raft.LogStore) error) (Contents, error) {
 	identity, err := readIdentity(f.path(identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = f.checkEmpty(); !oserr.IsDamage(err) {
+		if err = f.checkEmpty(); !oserr.IsDamage(err) || !f.hasRaftFiles() {
 			return Contents{}, fmt.Errorf("%s is not the data directory of a node: %s is missing", f.Path, identityFile)
 		}
 	}
