@@ -35,6 +35,9 @@ func (f *Folder) replay(readSnapshot func(io.Reader) error, apply func(*raft.Log
 		return err
 	}
 	defer state.Close()
+	if err := f.checkFormat(state); err != nil {
+		return err
+	}
 	names, err := f.snapshotNames("")
 	if err != nil {
 		return err
@@ -42,6 +45,9 @@ func (f *Folder) replay(readSnapshot func(io.Reader) error, apply func(*raft.Log
 	var newest SnapshotFile
 	if len(names) > 0 {
 		newest = f.readSnapshot(filepath.Join(snapshotsDir, names[0]), func(_ SnapshotFile, state io.Reader) error { return readSnapshot(state) })
+		if newest.Err == nil {
+			_, newest.Err = f.checkSnapshot(names[0]) // Wrong metadata would make replayLog skip entries.
+		}
 		if newest.Err != nil {
 			return fmt.Errorf("%s: %w", newest.Path, newest.Err)
 		}
@@ -52,16 +58,15 @@ func (f *Folder) replay(readSnapshot func(io.Reader) error, apply func(*raft.Log
 	return replayLog(state, newest.Index, newest.Term, apply)
 }
 
-// stateToReplay opens the Raft state. A backup needs node.json only for the format of the log, so the loss
-// of that file must not cost the only copy of the data.
+// stateToReplay opens the log store that has entries. It does not rely on node.json for the format, because
+// damage to that file must not cost the only copy of the data.
 func (f *Folder) stateToReplay() (*raftState, error) {
-	identity, err := readIdentity(f.path(identityFile))
-	switch isMissing := errors.Is(err, fs.ErrNotExist); {
-	case err == nil:
-		return f.readState(identity.Version)
-	case isMissing && !f.hasRaftFiles():
-		return nil, fmt.Errorf("does not belong to a node: %s is missing", identityFile)
-	case !isMissing && !oserr.IsDamage(err):
+	switch _, err := readIdentity(f.path(identityFile)); {
+	case errors.Is(err, fs.ErrNotExist):
+		if !f.hasRaftFiles() {
+			return nil, fmt.Errorf("does not belong to a node: %s is missing", identityFile)
+		}
+	case err != nil && !oserr.IsDamage(err):
 		return nil, err
 	}
 	state, err := f.readState(versionDatabase)

@@ -99,3 +99,29 @@ func TestFolder_Replay_DoesNotNeedTheIdentity(t *testing.T) {
 		}
 	})
 }
+
+func TestFolder_IdentityWithTheOtherFormat_HidesNoEntries(t *testing.T) {
+	withEachLogStore(t, func(t *testing.T, f *Folder, s *Stores) {
+		wrong := Identity{ID: "n1", Incarnation: "i", Version: versionDatabase}
+		if f.Database {
+			wrong.Version = versionSegments
+		}
+		succeed(t, s.Close(), f.saveIdentity(wrong, nil))
+		wantDamage(t, "Open", reopen(f), "has entries, but node.json says")
+		entries := 0
+		if err := f.Replay(nil, func(*raft.Log) error { entries++; return nil }); err != nil || entries != 9 {
+			t.Errorf("Replay read %d entries and returned %v, want 9 entries", entries, err)
+		}
+	})
+}
+
+func TestFolder_Replay_RefusesASnapshotThatDoesNotMatchItsMetadata(t *testing.T) {
+	f := folderWith(t, 3, [2]uint64{1, 9})
+	newest, err := f.newestSnapshot()
+	succeed(t, err)
+	succeed(t, os.WriteFile(f.path(snapshotsDir+"/"+newest.ID+"/"+stateFile), []byte("other"), 0o600))
+	err = f.Replay(func(io.Reader) error { return nil }, func(*raft.Log) error { return nil })
+	if err == nil || !strings.Contains(err.Error(), "does not match the checksum") {
+		t.Errorf("Replay returned %v, want an error about the checksum", err)
+	}
+}

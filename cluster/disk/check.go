@@ -55,8 +55,8 @@ func (f *Folder) hasRaftFiles() bool {
 // checkState verifies that the snapshots are intact, that the newest snapshot covers every gap in
 // the log, that the data which raft.db and node.json record exists, and that the saved term is plausible.
 func (f *Folder) checkState(identity Identity, state *raftState) error {
-	if identity.Version == versionDatabase && f.hasSegments() {
-		return oserr.Damagef("%s/ has entries, but %s says that the log is in %s", segmentsDir, identityFile, databaseFile)
+	if err := f.checkFormat(state); err != nil {
+		return err
 	}
 	newest, err := f.checkSnapshots()
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft-wal/segment"
@@ -84,7 +85,8 @@ func (l *list) loadCurrent() (types.PersistentState, error) {
 	}
 	dir := filepath.Base(l.Dir)
 	names, err := writableFiles{l.Files}.ListDir(l.Dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	hasNoDir := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+	if err != nil && !hasNoDir {
 		return s, oserr.Unusable(dir, err)
 	}
 	for _, name := range names {
