@@ -73,6 +73,12 @@ func (f *Folder) checkState(identity Identity, state *raftState) error {
 		}
 		before = i
 	}
+	if identity.Version == versionSegments { // A wrong index in the list can hide entries of an intact segment.
+		covered, _ := slices.BinarySearch(indexes, newest.Index+1)
+		if err := state.check(indexes[covered:]); err != nil {
+			return oserr.Unusable(state.file()+" or its list in "+databaseFile, err)
+		}
+	}
 	if err := checkRecord(state, newest.Index); err != nil {
 		return err
 	}

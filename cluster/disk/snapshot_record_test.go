@@ -134,18 +134,25 @@ func TestFolder_DataWithoutADatabase_IsDamage(t *testing.T) {
 	})
 }
 
-// One changed bit turns the first index of the list into 0, which also stands for an empty log.
-func TestFolder_FirstIndexOfZero_DoesNotHideTheLog(t *testing.T) {
-	f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger()}
-	s, err := f.Open()
-	succeed(t, err)
-	succeed(t, s.Log.StoreLog(&raft.Log{Index: 1}), s.Save(Identity{ID: "n1", Incarnation: "i", Formed: true}), s.Close())
-	before := string(contentOf(t, f))
-	after := strings.ReplaceAll(before, `"MinIndex":1,`, `"MinIndex":0,`)
-	if after == before {
-		t.Fatal("raft.db has no first index to change")
+// The segments begin at the entries 1 and 4, and one bit of such an index changes in the list.
+func TestFolder_WrongFirstIndex_IsDamageIfItHidesAnEntry(t *testing.T) {
+	reopenWith := func(index, changed string) error {
+		f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger()}
+		s, err := f.Open()
+		succeed(t, err)
+		entries := []*raft.Log{{Index: 1}, {Index: 2}, {Index: 3}, {Index: 4}, {Index: 5}}
+		succeed(t, s.Log.StoreLogs(entries), s.Log.DeleteRange(4, 5), s.Log.StoreLogs(entries[3:]))
+		succeed(t, s.Save(Identity{ID: "n1", Incarnation: "i", Formed: true}), s.Close())
+		before := string(contentOf(t, f))
+		after := strings.ReplaceAll(before, `"MinIndex":`+index, `"MinIndex":`+changed)
+		if after == before {
+			t.Fatalf("no segment begins at entry %s", index)
+		}
+		succeed(t, os.WriteFile(f.path(databaseFile), []byte(after), 0o600))
+		return reopen(f)
 	}
-	succeed(t, os.WriteFile(f.path(databaseFile), []byte(after), 0o600), reopen(f))
+	succeed(t, reopenWith("1", "0"))
+	wantDamage(t, "Open", reopenWith("4", "5"), "log/ or its list in raft.db is damaged: entry 4")
 }
 
 // The power fails before and after each fsync of a directory, and during and after each write of the

@@ -72,6 +72,8 @@ func TestOpen_PowerCutAtAnyStep_NeverRefuses(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%s: Read failed after a power cut: %v", change, err)
 				}
+				_, err = read(readOnly)
+				must(t, err)
 				must(t, readOnly.Close())
 				must(t, after.open())
 				last, err := after.log.LastIndex()
