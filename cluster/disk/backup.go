@@ -58,10 +58,12 @@ func (f *Folder) replay(readSnapshot func(io.Reader) error, apply func(*raft.Log
 	return replayLog(state, newest.Index, newest.Term, apply)
 }
 
-// stateToReplay opens the log store that has entries. It does not rely on node.json for the format, because
+// stateToReplay opens the log store that has entries. It does not rely on node.json alone, because
 // damage to that file must not cost the only copy of the data.
 func (f *Folder) stateToReplay() (*raftState, error) {
-	switch _, err := readIdentity(f.path(identityFile)); {
+	switch identity, err := readIdentity(f.path(identityFile)); {
+	case err == nil && identity.Version == versionDatabase && !f.hasSegments():
+		return f.readState(versionDatabase)
 	case errors.Is(err, fs.ErrNotExist):
 		if !f.hasRaftFiles() {
 			return nil, fmt.Errorf("does not belong to a node: %s is missing", identityFile)
