@@ -64,6 +64,8 @@ type Config struct {
 	Timeout time.Duration
 	// TryTimeout limits one attempt at one server, so that a server that accepts a request and
 	// never responds does not use up the whole Timeout. 0 means [DefaultTryTimeout].
+	// A background renewal is reported and repeated after TryTimeout or Timeout, but its late
+	// response still counts.
 	TryTimeout time.Duration
 	// MaxRequestWait limits how long one HTTP request waits in the queue of a lease. A longer wait
 	// continues on a new connection and keeps its position. Set it if a proxy ends idle requests. It

@@ -68,7 +68,7 @@ func (d *dialer) newClient(ipsOf func(ctx context.Context, name string) ([]strin
 	return &http.Client{CheckRedirect: keepRedirect, Transport: &http.Transport{
 		DialContext:         dial,
 		TLSClientConfig:     d.tlsConfig.Clone(),
-		TLSHandshakeTimeout: DefaultTryTimeout,
+		TLSHandshakeTimeout: DefaultTimeout, // a late renewal still needs its connection
 		MaxIdleConnsPerHost: 1024,
 		// A server closes an idle connection after 2 minutes. Stay below that, so that no
 		// request is sent into a closing connection.

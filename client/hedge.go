@@ -130,6 +130,13 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 				next.Reset(min(wait, h.probePause(time.Since(begun))))
 				continue
 			}
+			if h.request.pace != nil && time.Since(begun) > h.api.repeatAfter() {
+				continue // The renewer's repetition looks for the leader from now on.
+			}
+			pause := h.probePause(time.Since(begun))
+			if s := h.api.servers; len(s.order()) == 1 && len(s.known()) > 1 {
+				pause = minProbePause // No server can be asked until a spare has passed its probe.
+			}
 			if askAll || !h.request.isFinalRenewal() { // each final renewal sends one probe, like one copy
 				h.api.probeSpares(&h.request)
 			}
@@ -142,7 +149,7 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 			case !h.start(ctx, h.api.servers.currentLeader()): // another call may have found the leader
 				h.probe(answers)
 			}
-			next.Reset(h.probePause(time.Since(begun)))
+			next.Reset(pause)
 		case server := <-answers:
 			if h.start(ctx, server) {
 				next.Reset(max(hedgeDelay(ctx), h.probePause(time.Since(begun))))

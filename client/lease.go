@@ -236,7 +236,9 @@ func (l *Lease) renewed(r renewalResult) {
 		return
 	}
 	l.update(func() {
-		l.renewError = r.err
+		if r.err == nil || r.sent.After(l.validity.confirmed) { // a confirmation outdates earlier failures
+			l.renewError = r.err
+		}
 		// Even a late confirmation proves that the grant had not ended when the renewal was
 		// applied. But a loss that was already reported is final.
 		if r.err == nil && l.endCause == nil {

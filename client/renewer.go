@@ -2,18 +2,10 @@ package client
 
 import (
 	"container/heap"
-	"context"
-	"errors"
-	"fmt"
-	"math"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
-
-	"leasehold/httpapi/wire"
-	"leasehold/lease"
 )
 
 // renewer keeps the leases of a client alive. One goroutine handles all of them, and runs as long
@@ -23,15 +15,15 @@ import (
 //	       ┌────────────────────────── the timer fires ◀──┐
 //	       ▼                                              │
 //	due for renewal ──▶ in a batch, in flight ───▶ renewed: renew again at TTL/3
-//	       │                    │        ├───────▶ no response in TTL/4: renew again now
+//	       │                    │        ├───────▶ no response in time: renew again now
 //	       │                    │        ├───────▶ failed: renew again after a backoff
 //	       │                    │        └───────▶ refused: lost
 //	       └── deadline ────────┴──▶ lost
 //
 // Leases that are due at about the same time are renewed by one request. Each request has its own
-// goroutine, so a stuck request does not delay the others. A request without a response after TTL/4
-// stays in flight alongside the next request, because a late response from a slow cluster still
-// confirms the renewal. Close to the deadline there are additional renewals; see [finalRenewals].
+// goroutine, so a stuck request does not delay the others. A request without a response is repeated
+// after TTL/4 or [API.repeatAfter], whichever is shorter, and stays in flight; see renewal_batch.go.
+// Close to the deadline there are additional renewals; see [finalRenewals].
 type renewer struct {
 	client *Client
 	wake   chan struct{} // signals that the top of the heap has changed
@@ -78,6 +70,9 @@ func renewAt(sent time.Time, ttl time.Duration) time.Time {
 	third := ttl / 3
 	return sent.Add(third - rand.N(third/5+1))
 }
+
+// earliestRenewal returns the earliest time that [renewAt] and [batchWindow] allow together.
+func earliestRenewal(sent time.Time, ttl time.Duration) time.Time { return sent.Add(ttl / 5) }
 
 // retryAt returns when to retry after a failure. All leases of a batch have the same jitter, so
 // that they can share the next request too.
@@ -154,9 +149,7 @@ func (r *renewer) removeLocked(l *Lease) {
 		}
 	}
 	for _, b := range l.schedule.batches {
-		if b.live--; b.live == 0 {
-			b.cancel()
-		}
+		b.leaveLocked()
 	}
 	l.schedule.batches = nil
 }
@@ -205,12 +198,13 @@ func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var due, expiring []*Lease
+	repeatAfter := r.client.api.repeatAfter()
 	for len(r.leases) > 0 {
 		l := r.leases[0]
 		from, ttl := l.basis()
 		end, window := deadline(from, ttl), batchWindow(ttl)
 		if l.schedule.inFlight {
-			window = finalRenewalWindow(ttl)
+			window = min(finalRenewalWindow(ttl), repeatAfter/2) // this loop must not take a lease twice
 		}
 		early := len(due) > 0 && !now.Add(window).Before(l.schedule.at)
 		if now.Before(l.schedule.at) && !early {
@@ -234,7 +228,8 @@ func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch
 		}
 		due = append(due, l)
 		l.schedule.inFlight, l.schedule.skipUntil = true, now.Add(finalRenewalWindow(ttl))
-		l.schedule.at = earlier(now.Add(renewalTimeout(ttl)), nextFinalRenewal(l.schedule.skipUntil, from, ttl))
+		repeatAt := now.Add(min(renewalTimeout(ttl), repeatAfter))
+		l.schedule.at = earlier(repeatAt, nextFinalRenewal(l.schedule.skipUntil, from, ttl))
 		heap.Fix(&r.leases, 0)
 	}
 	for _, l := range expiring {
@@ -261,7 +256,12 @@ func (r *renewer) finished(l *Lease, b *renewalBatch, result renewalResult) {
 	l.schedule.batches = slices.Delete(l.schedule.batches, i, i+1)
 	b.live--
 	from, ttl := l.basis()
+	if result.err == nil {
+		l.schedule.leaveLastingBefore(b.sent)
+	}
 	switch {
+	case !latest && result.err == nil: // the repetitions in flight no longer need to succeed
+		r.rescheduleLocked(l, later(l.schedule.at, renewAt(from, ttl)))
 	case !latest || !l.schedule.inFlight: // a newer renewal has been sent, or is about to be
 		r.rescheduleLocked(l, l.schedule.at)
 	case result.err == nil:
@@ -270,7 +270,8 @@ func (r *renewer) finished(l *Lease, b *renewalBatch, result renewalResult) {
 	default:
 		l.schedule.inFlight = false
 		l.schedule.failures++
-		r.rescheduleLocked(l, retryAt(time.Now(), l.schedule.failures, ttl, b.jitter))
+		retry := retryAt(time.Now(), l.schedule.failures, ttl, b.jitter)
+		r.rescheduleLocked(l, later(retry, earliestRenewal(from, ttl))) // an earlier request may have succeeded
 	}
 }
 
@@ -340,117 +341,4 @@ func (r *renewer) all() []*Lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.leases)
-}
-
-// maxSingleRenewals is how many single renewals run concurrently after a server has refused a
-// renew-many request.
-const maxSingleRenewals = 32
-
-// renewalBatch is a group of leases that are renewed by one request (renew-many). It is unrelated
-// to the batches of batch.go, which combine independent calls.
-type renewalBatch struct {
-	renewer *renewer
-	leases  []*Lease
-	ctx     context.Context
-	cancel  context.CancelFunc
-	live    int       // number of leases that await the result; guarded by the renewer's mutex
-	jitter  float64   // jitter of the backoff after a failure; see retryAt
-	pace    pace      // the pace of the most urgent lease
-	failed  sync.Once // reports one failure, even if the leases are renewed one by one
-}
-
-// batchesLocked divides leases into batches that each fit into one request. The leases must have
-// distinct names.
-func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatch) {
-	for len(due) > 0 {
-		var later []*Lease
-		b, bytes := &renewalBatch{renewer: r, jitter: rand.Float64(), pace: pace{lateAfter: math.MaxInt64, probePause: maxProbePause}}, 0
-		for i, l := range due {
-			// Each lease adds at most this to the body: {"name":"…","token":18446744073709551615},
-			if bytes += len(l.name) + 41; len(b.leases) == lease.MaxRenewals || bytes > maxBatchBytes {
-				later = append(later, due[i:]...)
-				break
-			}
-			b.leases = append(b.leases, l)
-		}
-		ttl, left := time.Duration(0), time.Duration(math.MaxInt64)
-		for _, l := range b.leases {
-			from, own := l.basis()
-			b.pace.lateAfter = min(b.pace.lateAfter, lateAfter(now, from, own))
-			b.pace.probePause = min(b.pace.probePause, own/15)
-			ttl, left = max(ttl, own), min(left, deadline(from, own).Sub(now))
-			l.schedule.batches = append(l.schedule.batches, b)
-		}
-		b.live, b.pace.ownDelayLimit = len(b.leases), now.Add(left/2)
-		b.ctx, b.cancel = context.WithTimeout(context.Background(), ttl) // a later response would be useless
-		all, due = append(all, b), later
-	}
-	return all
-}
-
-// run sends the batch to each server at most once. Retrying is left to the renewer, which sends new
-// batches anyway. If each batch also retried, every lease would soon have several batches in
-// flight, all calling servers that are down.
-func (b *renewalBatch) run() {
-	defer b.cancel()
-	if len(b.leases) == 1 {
-		b.renewOne(b.leases[0])
-		return
-	}
-	sent := time.Now()
-	many := wire.RenewManyRequest{Holder: b.renewer.client.holder}
-	for _, l := range b.leases {
-		many.Renewals = append(many.Renewals, wire.Renewal{Name: l.name, Token: l.token})
-	}
-	resp, err := b.renewer.client.api.renewMany(b.ctx, many, &b.pace)
-	switch {
-	case err != nil && refusesBatch(err):
-		// The server does not support renew-many, or one renewal is invalid and must not make the
-		// others fail.
-		inParallel(maxSingleRenewals, b.leases, b.renewOne)
-	default:
-		for i, l := range b.leases {
-			result := renewalResult{sent: sent, err: err}
-			if err == nil {
-				result = resultOf(resp, i, sent)
-			}
-			b.renewer.finished(l, b, result)
-		}
-	}
-}
-
-// report passes the failure of a renewal to Config.OnError. It skips a loss, which [Lease.end]
-// reports, and a renewal that was cancelled because its leases have ended.
-func (b *renewalBatch) report(l *Lease, err error) {
-	if _, lost := isLoss(err); err == nil || lost || errors.Is(b.ctx.Err(), context.Canceled) {
-		return
-	}
-	b.failed.Do(func() {
-		what := l.name
-		if len(b.leases) > 1 {
-			what = fmt.Sprintf("%s (in a batch of %d leases)", l.name, len(b.leases))
-		}
-		b.renewer.client.reporter.report(fmt.Errorf("renew %s: %w", what, err))
-	})
-}
-
-// refusesBatch reports whether the server has refused a whole batch and would refuse it again.
-func refusesBatch(err error) bool {
-	var e *Error
-	return errors.As(err, &e) && e.Status >= 400 && e.Status < 500 && e.Status != http.StatusTooManyRequests
-}
-
-func (b *renewalBatch) renewOne(l *Lease) {
-	sent := time.Now()
-	g, err := b.renewer.client.api.renew(b.ctx, wire.RenewRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, &b.pace)
-	b.renewer.finished(l, b, renewalResult{sent, g.TTLMillis, g.Index, err})
-}
-
-// resultOf returns the result of renewal i in a batch that was sent at sent.
-func resultOf(resp wire.RenewMany, i int, sent time.Time) renewalResult {
-	r := resp.Results[i]
-	if r.Renewed {
-		return renewalResult{sent: sent, ttlMillis: r.TTLMillis, index: resp.Index}
-	}
-	return renewalResult{sent: sent, err: &Error{Problem: wire.Problem{Code: r.Code, Detail: r.Detail, How: r.How, Index: r.Index, Token: r.Token}}}
 }

@@ -50,6 +50,8 @@ type request struct {
 	endsGrant bool
 	// pace is set for a background renewal. Such a call makes one round, and the renewer retries it.
 	pace *pace
+	// redirectedBy is the server that has redirected this attempt, or empty.
+	redirectedBy string
 	// matches decodes a successful response and reports whether it belongs to this request. If
 	// matches is nil, every response does.
 	matches func(*response) bool
@@ -74,6 +76,8 @@ type request struct {
 type pace struct {
 	lateAfter  time.Duration // when the renewal is late at the latest; 0 for a final renewal
 	probePause time.Duration // the shortest pause between its probes
+	openFor    time.Duration // replaces the timeouts of the call and its attempts; see renewal_batch.go
+	timedOut   func(error)   // is called instead when a request reaches one of those timeouts
 	// ownDelayLimit is the latest value of ownDelayEnds. It leaves the lease time to try the other servers.
 	ownDelayLimit time.Time
 	// ownDelayEnds is the time before which the renewal should not be repeated, or nil. The hedge sets it.

@@ -38,6 +38,9 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 	}
 	r.waitUntil = time.Now().Add(r.wait)
 	r.deadline = r.waitUntil.Add(api.timeout)
+	if r.pace != nil {
+		r.deadline = r.waitUntil.Add(r.pace.openFor)
+	}
 	r.deadline = r.deadline.Add(api.awaitGiven(ctx))
 	var failures failureLog
 	pause := backoffTimer{api.servers.nextLeader()}
@@ -131,10 +134,10 @@ var errAttemptTimeout = fmt.Errorf("%w", context.DeadlineExceeded)
 
 // attemptContext limits an attempt by its own timeout and by the deadline of the whole call. A call
 // that succeeds at the first attempt then needs one context instead of two, which saves a
-// significant part of its cost.
+// significant part of its cost. A background renewal outlives its timeout; see [API.noteTimeout].
 func (api *API) attemptContext(ctx context.Context, r request) (context.Context, context.CancelFunc) {
 	deadline := time.Now().Add(api.attemptTimeout + r.waitLeft())
-	if r.deadline.Before(deadline) {
+	if r.pace != nil || r.deadline.Before(deadline) {
 		deadline = r.deadline
 	}
 	if callers, ok := ctx.Deadline(); ok && !callers.After(deadline) {

@@ -52,7 +52,7 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 		if err == nil {
 			if h.move(server, leader) {
 				api.servers.setLeader(leader)
-				server = leader
+				r.redirectedBy, server = server, leader
 				o = api.dispatch(ctx, server, target, r)
 			}
 			break
@@ -186,6 +186,10 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	if err != nil {
 		return outcome{verdict: noEffect, err: unreachable(server, err)}
 	}
+	if r.pace != nil {
+		timeout := time.AfterFunc(min(api.attemptTimeout, api.timeout), func() { api.noteTimeout(server, r, &conn) })
+		defer timeout.Stop()
+	}
 	var res response
 	hc := api.httpClientFor(req)
 	ended := api.watchForSilence(ctx, server, hc, r)
@@ -214,6 +218,22 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 		api.servers.noteNamed(server, res)
 	}
 	return outcome{response: res, verdict: definitive}
+}
+
+// noteTimeout handles the timeout of a background renewal, whose request stays open. A given server remains
+// the leader, because it may only be slow. A spare has failed, and needs a response to get the key again.
+func (api *API) noteTimeout(server string, r request, conn *connTrace) {
+	if !api.servers.isGiven(server) {
+		api.servers.failed(server)
+	}
+	err := outcomeUnknown(server, errAttemptTimeout)
+	if conn.neverConnected(errAttemptTimeout, api.tracesConns) {
+		err = api.notSent(server, errAttemptTimeout).err
+	}
+	if r.redirectedBy != "" {
+		err.Detail = host(r.redirectedBy) + " redirected to " + err.Detail
+	}
+	r.pace.timedOut(err)
 }
 
 // link is what all calls know about one server. The API's mutex guards it.

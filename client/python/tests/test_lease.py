@@ -82,6 +82,17 @@ async def test_slow_renewal_is_accepted_and_counts_from_its_sending(world):
     assert grant.deadline == pytest.approx(world.sent("/v1/renew-many")[0].at + 9.49)
 
 
+@on_fake_clock
+async def test_responses_that_take_longer_than_an_attempt_keep_the_lease(world):
+    async def slow(_request):
+        await asyncio.sleep(4)
+
+    grant = await world.acquire()
+    world.handlers["/v1/renew-many"] = slow
+    await asyncio.sleep(60)
+    assert grant.state() != "lost"
+
+
 @pytest.mark.parametrize("identity", [("c2", "life1"), ("c1", "life2")])
 @on_fake_clock
 async def test_renewal_from_another_cluster_or_life_is_not_believed(world, identity):

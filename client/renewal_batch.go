@@ -1,0 +1,192 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"leasehold/httpapi/wire"
+	"leasehold/lease"
+)
+
+// A renewal that times out is reported and repeated, but its request stays open, because a late response
+// still confirms it. Cancelling the request would also close its connection, just when a slow leader can
+// least afford new connections.
+//
+//	sent ──▶ late: it looks for the leader ──▶ timed out: it only waits ──▶ closed
+//
+// A lease of an hour can have hundreds of repetitions, so most of them are closed after keptRepetitions
+// further repetitions are due. One renewal in each quarter of the TTL is "lasting": it stays open until a
+// newer renewal is confirmed or the lease ends.
+//
+// These races are possible:
+//
+//   - Responses arrive out of order. Each counts from the time at which its own request was sent.
+//   - A response arrives after the lease has ended. [Lease.renewed] ignores it.
+//   - The timeout fires while the response arrives. It then only causes a needless report.
+const keptRepetitions = 4
+
+// maxSingleRenewals is how many single renewals run concurrently after a server has refused a
+// renew-many request.
+const maxSingleRenewals = 32
+
+// renewalBatch is a group of leases that are renewed by one request (renew-many). It is unrelated
+// to the batches of batch.go, which combine independent calls.
+type renewalBatch struct {
+	renewer *renewer
+	leases  []*Lease
+	ctx     context.Context
+	cancel  context.CancelFunc
+	sent    time.Time
+	lasting bool      // the request stays open for as long as its response can help
+	live    int       // number of leases that await the result; guarded by the renewer's mutex
+	jitter  float64   // jitter of the backoff after a failure; see retryAt
+	pace    pace      // the pace of the most urgent lease
+	failed  sync.Once // reports one failure, even if the leases are renewed one by one
+}
+
+// batchesLocked divides leases into batches that each fit into one request. The leases must have
+// distinct names.
+func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatch) {
+	repeatAfter := r.client.api.repeatAfter()
+	for len(due) > 0 {
+		var later []*Lease
+		b, bytes := &renewalBatch{renewer: r, sent: now, jitter: rand.Float64()}, 0
+		b.pace = pace{lateAfter: repeatAfter / 2, probePause: maxProbePause, timedOut: b.timedOut}
+		for i, l := range due {
+			// Each lease adds at most this to the body: {"name":"…","token":18446744073709551615},
+			if bytes += len(l.name) + 41; len(b.leases) == lease.MaxRenewals || bytes > maxBatchBytes {
+				later = append(later, due[i:]...)
+				break
+			}
+			b.leases = append(b.leases, l)
+		}
+		ttl, left := time.Duration(0), time.Duration(math.MaxInt64)
+		for _, l := range b.leases {
+			from, own := l.basis()
+			b.pace.lateAfter = min(b.pace.lateAfter, lateAfter(now, from, own))
+			b.pace.probePause = min(b.pace.probePause, own/15)
+			ttl, left = max(ttl, own), min(left, deadline(from, own).Sub(now))
+			b.lasting = b.lasting || !l.schedule.hasLastingSince(now.Add(-renewalTimeout(own)))
+			l.schedule.batches = append(l.schedule.batches, b)
+		}
+		b.live, b.pace.ownDelayLimit = len(b.leases), now.Add(left/2)
+		b.pace.openFor = ttl
+		if !b.lasting {
+			b.pace.openFor = keptRepetitions * min(repeatAfter, ttl)
+		}
+		b.ctx, b.cancel = context.WithTimeout(context.Background(), ttl) // a later response would be useless
+		all, due = append(all, b), later
+	}
+	return all
+}
+
+// repeatAfter returns the longest time before a renewal without a response is repeated. The repetition
+// follows the timeout, so that it avoids a spare that has failed. A very short timeout must not flood a server.
+func (api *API) repeatAfter() time.Duration {
+	return max(min(api.attemptTimeout, api.timeout)+minBackoff, maxBackoff)
+}
+
+// hasLastingSince reports whether a lasting renewal that was sent after t is in flight.
+func (s *schedule) hasLastingSince(t time.Time) bool {
+	return slices.ContainsFunc(s.batches, func(b *renewalBatch) bool { return b.lasting && b.sent.After(t) })
+}
+
+// leaveLastingBefore stops waiting for the lasting renewals that were sent before a confirmed renewal.
+func (s *schedule) leaveLastingBefore(confirmed time.Time) {
+	s.batches = slices.DeleteFunc(s.batches, func(b *renewalBatch) bool {
+		isUseless := b.lasting && b.sent.Before(confirmed)
+		if isUseless {
+			b.leaveLocked()
+		}
+		return isUseless
+	})
+}
+
+// leaveLocked records that one lease no longer awaits the result, and cancels the batch after the last lease.
+func (b *renewalBatch) leaveLocked() {
+	if b.live--; b.live == 0 {
+		b.cancel()
+	}
+}
+
+// timedOut reports a request that has timed out but stays open, so that a loss can name the server.
+func (b *renewalBatch) timedOut(err error) {
+	for _, l := range b.leases {
+		b.report(l, err)
+		l.renewed(renewalResult{sent: b.sent, err: err})
+	}
+}
+
+// run sends the batch to each server at most once. Retrying is left to the renewer, which sends new
+// batches anyway. If each batch also retried, every lease would soon have several batches in
+// flight, all calling servers that are down.
+func (b *renewalBatch) run() {
+	defer b.cancel()
+	if len(b.leases) == 1 {
+		b.renewOne(b.leases[0])
+		return
+	}
+	sent := time.Now()
+	many := wire.RenewManyRequest{Holder: b.renewer.client.holder}
+	for _, l := range b.leases {
+		many.Renewals = append(many.Renewals, wire.Renewal{Name: l.name, Token: l.token})
+	}
+	resp, err := b.renewer.client.api.renewMany(b.ctx, many, &b.pace)
+	switch {
+	case err != nil && refusesBatch(err):
+		// The server does not support renew-many, or one renewal is invalid and must not make the
+		// others fail.
+		inParallel(maxSingleRenewals, b.leases, b.renewOne)
+	default:
+		for i, l := range b.leases {
+			result := renewalResult{sent: sent, err: err}
+			if err == nil {
+				result = resultOf(resp, i, sent)
+			}
+			b.renewer.finished(l, b, result)
+		}
+	}
+}
+
+// report passes the failure of a renewal to Config.OnError. It skips a loss, which [Lease.end]
+// reports, and a renewal that was cancelled because no lease awaits it.
+func (b *renewalBatch) report(l *Lease, err error) {
+	if _, lost := isLoss(err); err == nil || lost || errors.Is(b.ctx.Err(), context.Canceled) {
+		return
+	}
+	b.failed.Do(func() {
+		what := l.name
+		if len(b.leases) > 1 {
+			what = fmt.Sprintf("%s (in a batch of %d leases)", l.name, len(b.leases))
+		}
+		b.renewer.client.reporter.report(fmt.Errorf("renew %s: %w", what, err))
+	})
+}
+
+// refusesBatch reports whether the server has refused a whole batch and would refuse it again.
+func refusesBatch(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && e.Status >= 400 && e.Status < 500 && e.Status != http.StatusTooManyRequests
+}
+
+func (b *renewalBatch) renewOne(l *Lease) {
+	sent := time.Now()
+	g, err := b.renewer.client.api.renew(b.ctx, wire.RenewRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, &b.pace)
+	b.renewer.finished(l, b, renewalResult{sent, g.TTLMillis, g.Index, err})
+}
+
+// resultOf returns the result of renewal i in a batch that was sent at sent.
+func resultOf(resp wire.RenewMany, i int, sent time.Time) renewalResult {
+	r := resp.Results[i]
+	if r.Renewed {
+		return renewalResult{sent: sent, ttlMillis: r.TTLMillis, index: resp.Index}
+	}
+	return renewalResult{sent: sent, err: &Error{Problem: wire.Problem{Code: r.Code, Detail: r.Detail, How: r.How, Index: r.Index, Token: r.Token}}}
+}

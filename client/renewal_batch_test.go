@@ -1,0 +1,136 @@
+package client
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var wholeLayout = []string{entry, "a:1", "b:1", "c:1"}
+
+func TestRenewal_ResponsesSlowerThanTheTimeouts_KeepTheLease(t *testing.T) {
+	for ttl, delay := range map[time.Duration]time.Duration{
+		30 * time.Second: DefaultTryTimeout + 200*time.Millisecond,
+		2 * time.Minute:  DefaultTimeout + 5*time.Second,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLayout()
+			held := mustAcquire(t, l.client(t, Config{Key: "secret"}), "x", AcquireOptions{TTL: ttl})
+			l.put(slowBy(delay, l.node), wholeLayout...)
+			for end := time.Now().Add(3 * ttl); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+				if held.State() != Held {
+					t.Fatalf("with responses of %v, a lease of %v is %v: %v", delay, ttl, held.State(), held.RenewalErr())
+				}
+			}
+		})
+	}
+}
+
+func TestRenewal_LateConfirmation_CountsFromItsSendingAndEndsTheRepetitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ttl, delay = 10 * time.Minute, time.Minute
+		l := newLayout()
+		held := mustAcquire(t, l.client(t, Config{Key: "secret"}), "x", AcquireOptions{TTL: ttl})
+		var sent atomic.Pointer[time.Time]
+		l.put(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/renew" && sent.CompareAndSwap(nil, new(time.Now())) {
+				return slowBy(delay, l.node)(r)
+			}
+			return hang(r)
+		}, wholeLayout...)
+		time.Sleep(ttl/3 + time.Second)
+		time.Sleep(time.Until(sent.Load().Add(delay + time.Second)))
+		if got, want := held.Deadline(), deadline(*sent.Load(), ttl); !got.Equal(want) {
+			t.Errorf("the deadline is %v, want %v", got, want)
+		}
+		before := l.count("/v1/renew")
+		time.Sleep(30 * time.Second)
+		if more := l.count("/v1/renew") - before; more > 0 {
+			t.Errorf("%d renewals followed the confirmation before one was due, want none", more)
+		}
+	})
+}
+
+func TestRenewal_FrozenCluster_KeepsFewRequestsOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		held := mustAcquire(t, l.client(t, Config{Key: "secret", Timeout: time.Hour}), "x", AcquireOptions{TTL: time.Hour})
+		var open atomic.Int32
+		l.put(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/renew" {
+				defer open.Add(-1)
+				if n := open.Add(1); n > 10 {
+					t.Errorf("%d renewals are open, want at most 10", n)
+				}
+			}
+			return hang(r)
+		}, wholeLayout...)
+		time.Sleep(55 * time.Minute)
+		l.put(nil, wholeLayout...) // the earlier requests stay without a response
+		time.Sleep(20 * time.Second)
+		if held.State() != Held || held.RenewalErr() != nil || open.Load() > 0 {
+			t.Errorf("after the outage, the lease is %v (%v) with %d open renewals, want held with none", held.State(), held.RenewalErr(), open.Load())
+		}
+	})
+}
+
+func TestRenewal_FrozenServer_IsNamedBeforeExecStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		var reports atomic.Int32
+		c := l.client(t, Config{Key: "secret", OnError: func(error) { reports.Add(1) }})
+		held := mustAcquire(t, c, "x", AcquireOptions{})
+		l.put(hang, wholeLayout...)
+		time.Sleep(time.Until(held.Deadline()) - DefaultTTL/4)
+		if got := fmt.Sprint(held.RenewalErr()); !strings.Contains(got, entry) || reports.Load() == 0 {
+			t.Errorf("RenewalErr = %s after %d calls of OnError, want a report that names %s", got, reports.Load(), entry)
+		}
+	})
+}
+
+func TestRenewal_SilentSpare_LosesTheKeyAtTheTimeout(t *testing.T) {
+	const ttl = 13 * time.Second // the timeout, and not the TTL, causes the repetition
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		mustAcquire(t, l.client(t, Config{Key: "secret"}), "x", AcquireOptions{TTL: ttl})
+		l.put(refuse, entry, "a:1", "c:1")
+		time.Sleep(ttl)
+		var first atomic.Pointer[time.Time]
+		l.put(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path != "/livez" {
+				first.CompareAndSwap(nil, new(time.Now()))
+				if silence := time.Since(*first.Load()); silence >= DefaultTryTimeout {
+					t.Errorf("a spare received %s with the key after a silence of %v", r.URL.Path, silence)
+				}
+			}
+			return hang(r)
+		}, "b:1")
+		time.Sleep(ttl)
+		if first.Load() == nil {
+			t.Error("the spare was not in use")
+		}
+	})
+}
+
+func TestRenewal_OnlyServerFreezes_MovesToASparePromptly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		held := mustAcquire(t, l.client(t, Config{Key: "secret"}), "x", AcquireOptions{})
+		var sent atomic.Pointer[time.Time]
+		l.put(slowBy(5*time.Millisecond, l.node), "b:1", "c:1")
+		l.put(func(r *http.Request) (*http.Response, error) {
+			sent.CompareAndSwap(nil, new(time.Now()))
+			return hang(r)
+		}, entry, "a:1")
+		for before := held.Deadline(); held.Deadline().Equal(before) && held.Err() == nil; {
+			time.Sleep(time.Millisecond)
+		}
+		if took, limit := time.Since(*sent.Load()), hedgeAfter+2*minProbePause; took > limit {
+			t.Errorf("the renewal took %v, want at most %v", took, limit)
+		}
+	})
+}
