@@ -55,7 +55,9 @@ type Config struct {
 	// HTTPClient sends the requests. If it is nil, the client creates an HTTP client that keeps
 	// connections open. The redirect policy of HTTPClient is not used. Its Timeout limits one
 	// attempt, as TryTimeout does, and does not limit a wait or a watch. When a server falls silent,
-	// the client may call CloseIdleConnections.
+	// the client may call CloseIdleConnections. Do not limit the connections per host, because a late
+	// renewal keeps its connection. If the Transport is an [http.Transport] that allows fewer than 16,
+	// the client cancels a renewal after TryTimeout instead.
 	HTTPClient *http.Client
 	// Timeout limits one call, including all its attempts. 0 means [DefaultTimeout]. The time
 	// starts when the client has the IP address of a server; the client also waits at most this
@@ -64,8 +66,9 @@ type Config struct {
 	Timeout time.Duration
 	// TryTimeout limits one attempt at one server, so that a server that accepts a request and
 	// never responds does not use up the whole Timeout. 0 means [DefaultTryTimeout].
-	// A background renewal is reported and repeated after TryTimeout or Timeout, but its late
-	// response still counts.
+	// A background renewal that reaches TryTimeout or Timeout is reported and repeated, but its
+	// late response still counts. Most repetitions are cancelled after four times that timeout, and
+	// a TLS handshake must finish within 10 s.
 	TryTimeout time.Duration
 	// MaxRequestWait limits how long one HTTP request waits in the queue of a lease. A longer wait
 	// continues on a new connection and keeps its position. Set it if a proxy ends idle requests. It

@@ -77,9 +77,13 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 			l.schedule.batches = append(l.schedule.batches, b)
 		}
 		b.live, b.pace.ownDelayLimit = len(b.leases), now.Add(left/2)
-		b.pace.openFor = ttl
-		if !b.lasting {
-			b.pace.openFor = keptRepetitions * min(repeatAfter, ttl)
+		switch {
+		case r.client.api.hasFewConnections():
+			b.pace.openFor = repeatAfter
+		case b.lasting:
+			b.pace.openFor = ttl
+		default:
+			b.pace.openFor = keptRepetitions * repeatAfter
 		}
 		b.ctx, b.cancel = context.WithTimeout(context.Background(), ttl) // a later response would be useless
 		all, due = append(all, b), later
@@ -90,7 +94,14 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 // repeatAfter returns the longest time before a renewal without a response is repeated. The repetition
 // follows the timeout, so that it avoids a spare that has failed. A very short timeout must not flood a server.
 func (api *API) repeatAfter() time.Duration {
-	return max(min(api.attemptTimeout, api.timeout)+minBackoff, maxBackoff)
+	timeout := min(api.attemptTimeout, api.timeout, 24*time.Hour) // The limit prevents an overflow.
+	return max(timeout+minBackoff, maxBackoff)
+}
+
+// hasFewConnections reports whether open renewals could use up the connections of Config.HTTPClient.
+func (api *API) hasFewConnections() bool {
+	t, ok := api.http.Transport.(*http.Transport)
+	return ok && t.MaxConnsPerHost > 0 && t.MaxConnsPerHost < 4*keptRepetitions
 }
 
 // hasLastingSince reports whether a lasting renewal that was sent after t is in flight.

@@ -126,11 +126,77 @@ func TestRenewal_OnlyServerFreezes_MovesToASparePromptly(t *testing.T) {
 			sent.CompareAndSwap(nil, new(time.Now()))
 			return hang(r)
 		}, entry, "a:1")
-		for before := held.Deadline(); held.Deadline().Equal(before) && held.Err() == nil; {
-			time.Sleep(time.Millisecond)
-		}
+		awaitConfirmation(held)
 		if took, limit := time.Since(*sent.Load()), hedgeAfter+2*minProbePause; took > limit {
 			t.Errorf("the renewal took %v, want at most %v", took, limit)
 		}
 	})
+}
+
+func TestRenewal_LateConfirmation_KeepsItsLeasesInOneBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ttl, leases = 30 * time.Second, 100
+		l := newLayout()
+		c := l.client(t, Config{Key: "secret"})
+		for i := range leases {
+			mustAcquire(t, c, fmt.Sprint("x", i), AcquireOptions{TTL: ttl})
+		}
+		l.put(slowBy(6*time.Second, l.node), wholeLayout...)
+		time.Sleep(2 * ttl)
+		if sent, held := l.count("/v1/renew")+l.count("/v1/renew-many"), len(c.renewer.all()); sent >= leases || held != leases {
+			t.Errorf("%d requests have kept %d leases, want fewer than %d requests for all leases", sent, held, leases)
+		}
+	})
+}
+
+// The second server stands for a proxy that does not say who leads.
+func TestRenewal_Repetition_BeginsAtAnotherServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		c := l.client(t, Config{Key: "secret", Servers: []string{"b:1"}, DisableDiscovery: true})
+		held := mustAcquire(t, c, "x", AcquireOptions{TTL: time.Minute})
+		silent := strings.TrimPrefix(c.API().Leader(), "http://")
+		var sent atomic.Pointer[time.Time]
+		l.put(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/status" {
+				return stranger(r)
+			}
+			if r.URL.Path == "/v1/renew" && r.URL.Host == silent {
+				sent.CompareAndSwap(nil, new(time.Now()))
+				return hang(r)
+			}
+			return l.node(r)
+		}, wholeLayout...)
+		awaitConfirmation(held)
+		if took, limit := time.Since(*sent.Load()), DefaultTryTimeout+hedgeAfter; took > limit {
+			t.Errorf("the renewal took %v, want at most %v", took, limit)
+		}
+	})
+}
+
+func TestRenewal_DoesNotKeepTheOnlyConnectionOfAnHTTPClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		transport := &http.Transport{MaxConnsPerHost: 1}
+		transport.RegisterProtocol("http", l)
+		c, err := New(Config{Servers: []string{entry}, Key: "secret", Holder: "h", HTTPClient: &http.Client{Transport: transport}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		held := mustAcquire(t, c, "x", AcquireOptions{})
+		l.put(slowBy(DefaultTryTimeout+hedgeAfter, func(r *http.Request) (*http.Response, error) {
+			t.Errorf("%s was still open after its timeout", r.URL.Path)
+			return l.node(r)
+		}), entry)
+		l.put(refuse, "a:1", "b:1", "c:1")
+		awaitConfirmation(held)
+	})
+}
+
+// awaitConfirmation returns when the next renewal is confirmed, or the lease has ended.
+func awaitConfirmation(l *Lease) {
+	for before := l.Deadline(); l.Deadline().Equal(before) && l.Err() == nil; {
+		time.Sleep(10 * time.Millisecond)
+	}
 }

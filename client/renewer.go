@@ -71,9 +71,6 @@ func renewAt(sent time.Time, ttl time.Duration) time.Time {
 	return sent.Add(third - rand.N(third/5+1))
 }
 
-// earliestRenewal returns the earliest time that [renewAt] and [batchWindow] allow together.
-func earliestRenewal(sent time.Time, ttl time.Duration) time.Time { return sent.Add(ttl / 5) }
-
 // retryAt returns when to retry after a failure. All leases of a batch have the same jitter, so
 // that they can share the next request too.
 func retryAt(now time.Time, failures int, ttl time.Duration, jitter float64) time.Time {
@@ -256,22 +253,21 @@ func (r *renewer) finished(l *Lease, b *renewalBatch, result renewalResult) {
 	l.schedule.batches = slices.Delete(l.schedule.batches, i, i+1)
 	b.live--
 	from, ttl := l.basis()
-	if result.err == nil {
-		l.schedule.leaveLastingBefore(b.sent)
-	}
 	switch {
-	case !latest && result.err == nil: // the repetitions in flight no longer need to succeed
-		r.rescheduleLocked(l, later(l.schedule.at, renewAt(from, ttl)))
+	case result.err == nil: // the repetitions in flight no longer need to succeed
+		l.schedule.leaveLastingBefore(b.sent)
+		l.schedule.inFlight, l.schedule.failures = false, 0
+		at := renewAt(from, ttl)
+		if !latest {
+			at = later(at, l.schedule.at)
+		}
+		r.rescheduleLocked(l, at)
 	case !latest || !l.schedule.inFlight: // a newer renewal has been sent, or is about to be
 		r.rescheduleLocked(l, l.schedule.at)
-	case result.err == nil:
-		l.schedule.inFlight, l.schedule.failures = false, 0
-		r.rescheduleLocked(l, renewAt(from, ttl))
 	default:
 		l.schedule.inFlight = false
 		l.schedule.failures++
-		retry := retryAt(time.Now(), l.schedule.failures, ttl, b.jitter)
-		r.rescheduleLocked(l, later(retry, earliestRenewal(from, ttl))) // an earlier request may have succeeded
+		r.rescheduleLocked(l, retryAt(time.Now(), l.schedule.failures, ttl, b.jitter))
 	}
 }
 

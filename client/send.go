@@ -74,6 +74,8 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 	switch {
 	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), errAttemptTimeout):
 		// The caller has cancelled or run out of time, which says nothing about the server.
+	case ctx.Err() != nil && r.pace != nil:
+		// noteTimeout has recorded the failure, and the server may have recovered since.
 	case o.verdict != definitive && !o.err.isOverloaded():
 		api.servers.failed(server)
 		if probes := api.probeSpares(&h.request); len(probes) > 0 && len(api.servers.order()) == 1 {
@@ -220,12 +222,10 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	return outcome{response: res, verdict: definitive}
 }
 
-// noteTimeout handles the timeout of a background renewal, whose request stays open. A given server remains
-// the leader, because it may only be slow. A spare has failed, and needs a response to get the key again.
+// noteTimeout handles the timeout of a background renewal, whose request stays open. The repetition begins
+// at another server. A spare needs a response to get the key again.
 func (api *API) noteTimeout(server string, r request, conn *connTrace) {
-	if !api.servers.isGiven(server) {
-		api.servers.failed(server)
-	}
+	api.servers.failed(server)
 	err := outcomeUnknown(server, errAttemptTimeout)
 	if conn.neverConnected(errAttemptTimeout, api.tracesConns) {
 		err = api.notSent(server, errAttemptTimeout).err
