@@ -257,3 +257,20 @@ func TestReporter_KeepsTheLatestErrors(t *testing.T) {
 		}
 	})
 }
+
+// Close does not wait for a cancelled renewal, which may be just about to start a probe.
+func TestClient_Close_CancelsASharedRequestThatStartsLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		c := l.client(t, Config{Key: "secret"})
+		l.put(hang, entry)
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		closed := time.Now()
+		c.api.fetchStatus(c.api.sharedContext(), "http://"+entry, probeTimeout)
+		if took := time.Since(closed); took > 0 {
+			t.Errorf("a request stayed open for %v after Close, want 0", took)
+		}
+	})
+}
