@@ -56,8 +56,8 @@ type Config struct {
 	// connections open. The redirect policy of HTTPClient is not used. Its Timeout limits one
 	// attempt, as TryTimeout does, and does not limit a wait or a watch. When a server falls silent,
 	// the client may call CloseIdleConnections. Do not limit the connections per host, because a late
-	// renewal keeps its connection. If the Transport is an [http.Transport] that allows fewer than 16,
-	// the client cancels a renewal after TryTimeout instead.
+	// renewal keeps its connection. Once a renewal has had to wait for a free connection, the client
+	// cancels each renewal after TryTimeout instead.
 	HTTPClient *http.Client
 	// Timeout limits one call, including all its attempts. 0 means [DefaultTimeout]. The time
 	// starts when the client has the IP address of a server; the client also waits at most this

@@ -78,8 +78,8 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 		}
 		b.live, b.pace.ownDelayLimit = len(b.leases), now.Add(left/2)
 		switch {
-		case r.client.api.hasFewConnections():
-			b.pace.openFor = repeatAfter
+		case r.client.api.connLimit.reached.Err() != nil:
+			b.pace.openFor = r.client.api.closeAfter()
 		case b.lasting:
 			b.pace.openFor = ttl
 		default:
@@ -91,17 +91,24 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 	return all
 }
 
-// repeatAfter returns the longest time before a renewal without a response is repeated. The repetition
-// follows the timeout, so that it avoids a spare that has failed. A very short timeout must not flood a server.
-func (api *API) repeatAfter() time.Duration {
-	timeout := min(api.attemptTimeout, api.timeout, 24*time.Hour) // The limit prevents an overflow.
-	return max(timeout+minBackoff, maxBackoff)
+// reportAfter returns after how long a renewal without a response is reported.
+func (api *API) reportAfter() time.Duration {
+	return min(api.attemptTimeout, api.timeout, 24*time.Hour) // The limit prevents an overflow.
 }
 
-// hasFewConnections reports whether open renewals could use up the connections of Config.HTTPClient.
-func (api *API) hasFewConnections() bool {
-	t, ok := api.http.Transport.(*http.Transport)
-	return ok && t.MaxConnsPerHost > 0 && t.MaxConnsPerHost < 4*keptRepetitions
+// closeAfter returns when a renewal is closed under a [connLimit]: between its timeout and its repetition.
+func (api *API) closeAfter() time.Duration { return api.reportAfter() + minBackoff/2 }
+
+// repeatAfter returns the longest time before a renewal without a response is repeated. The repetition
+// follows the timeout, so that it avoids a spare that has failed.
+func (api *API) repeatAfter() time.Duration {
+	return max(api.reportAfter()+minBackoff, maxBackoff)
+}
+
+// repeatDelay returns when to repeat a renewal if open earlier renewals have no response either. The delay
+// grows with their number, so that a very short timeout does not flood a server.
+func (api *API) repeatDelay(open int) time.Duration {
+	return min(api.reportAfter()+minBackoff<<min(open, 5), api.repeatAfter())
 }
 
 // hasLastingSince reports whether a lasting renewal that was sent after t is in flight.
@@ -140,6 +147,13 @@ func (b *renewalBatch) timedOut(err error) {
 // flight, all calling servers that are down.
 func (b *renewalBatch) run() {
 	defer b.cancel()
+	if api := b.renewer.client.api; b.pace.openFor > api.closeAfter() {
+		stop := context.AfterFunc(api.connLimit.reached, func() {
+			sleep(b.ctx, time.Until(b.sent.Add(api.closeAfter())))
+			b.cancel()
+		})
+		defer stop()
+	}
 	if len(b.leases) == 1 {
 		b.renewOne(b.leases[0])
 		return

@@ -174,23 +174,32 @@ func TestRenewal_Repetition_BeginsAtAnotherServer(t *testing.T) {
 	})
 }
 
-func TestRenewal_DoesNotKeepTheOnlyConnectionOfAnHTTPClient(t *testing.T) {
+func TestRenewal_ShortTimeout_IsRepeatedSoonAndThenLessOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
-		transport := &http.Transport{MaxConnsPerHost: 1}
-		transport.RegisterProtocol("http", l)
-		c, err := New(Config{Servers: []string{entry}, Key: "secret", Holder: "h", HTTPClient: &http.Client{Transport: transport}})
-		if err != nil {
-			t.Fatal(err)
+		l.hidesMembers = true
+		c := l.client(t, Config{Key: "secret", TryTimeout: 50 * time.Millisecond, DisableDiscovery: true})
+		mustAcquire(t, c, "x", AcquireOptions{TTL: time.Hour})
+		var sent atomic.Int32
+		first := make(chan struct{})
+		l.put(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/renew" && sent.Add(1) == 1 {
+				close(first)
+			}
+			return hang(r)
+		}, wholeLayout...)
+		select {
+		case <-first:
+		case <-time.After(time.Hour):
 		}
-		defer c.Close()
-		held := mustAcquire(t, c, "x", AcquireOptions{})
-		l.put(slowBy(DefaultTryTimeout+hedgeAfter, func(r *http.Request) (*http.Response, error) {
-			t.Errorf("%s was still open after its timeout", r.URL.Path)
-			return l.node(r)
-		}), entry)
-		l.put(refuse, "a:1", "b:1", "c:1")
-		awaitConfirmation(held)
+		time.Sleep(100 * time.Millisecond)
+		if n := sent.Load(); n != 2 {
+			t.Errorf("%d renewals were sent in 100 ms, want 2", n)
+		}
+		time.Sleep(10 * time.Second)
+		if n := sent.Load(); n > 40 {
+			t.Errorf("%d renewals were sent in 10 s, want at most 40", n)
+		}
 	})
 }
 

@@ -22,7 +22,7 @@ import (
 //
 // Leases that are due at about the same time are renewed by one request. Each request has its own
 // goroutine, so a stuck request does not delay the others. A request without a response is repeated
-// after TTL/4 or [API.repeatAfter], whichever is shorter, and stays in flight; see renewal_batch.go.
+// after TTL/4 or [API.repeatDelay], whichever is shorter, and stays in flight; see renewal_batch.go.
 // Close to the deadline there are additional renewals; see [finalRenewals].
 type renewer struct {
 	client *Client
@@ -195,13 +195,13 @@ func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var due, expiring []*Lease
-	repeatAfter := r.client.api.repeatAfter()
+	api := r.client.api
 	for len(r.leases) > 0 {
 		l := r.leases[0]
 		from, ttl := l.basis()
 		end, window := deadline(from, ttl), batchWindow(ttl)
 		if l.schedule.inFlight {
-			window = min(finalRenewalWindow(ttl), repeatAfter/2) // this loop must not take a lease twice
+			window = min(finalRenewalWindow(ttl), api.repeatDelay(0)/2) // this loop must not take a lease twice
 		}
 		early := len(due) > 0 && !now.Add(window).Before(l.schedule.at)
 		if now.Before(l.schedule.at) && !early {
@@ -225,7 +225,7 @@ func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch
 		}
 		due = append(due, l)
 		l.schedule.inFlight, l.schedule.skipUntil = true, now.Add(finalRenewalWindow(ttl))
-		repeatAt := now.Add(min(renewalTimeout(ttl), repeatAfter))
+		repeatAt := now.Add(min(renewalTimeout(ttl), api.repeatDelay(len(l.schedule.batches))))
 		l.schedule.at = earlier(repeatAt, nextFinalRenewal(l.schedule.skipUntil, from, ttl))
 		heap.Fix(&r.leases, 0)
 	}

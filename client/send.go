@@ -183,13 +183,18 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	if err := api.servers.checkServer(server, key != "" && !r.serverChosen); err != nil {
 		return outcome{verdict: noEffect, err: unreachable(server, err)}
 	}
+	if r.pace != nil && api.dialer == nil { // the client's own transport has no limit
+		var stop func()
+		ctx, stop = api.connLimit.watch(ctx)
+		defer stop()
+	}
 	var conn connTrace
 	req, err := r.httpRequest(httptrace.WithClientTrace(ctx, conn.trace()), target, key)
 	if err != nil {
 		return outcome{verdict: noEffect, err: unreachable(server, err)}
 	}
 	if r.pace != nil {
-		timeout := time.AfterFunc(min(api.attemptTimeout, api.timeout), func() { api.noteTimeout(server, r, &conn) })
+		timeout := time.AfterFunc(api.reportAfter(), func() { api.noteTimeout(server, r, &conn) })
 		defer timeout.Stop()
 	}
 	var res response

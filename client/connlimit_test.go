@@ -1,0 +1,79 @@
+package client
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestConnLimit_SilentRenewal_GivesUpTheOnlyConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		var sent atomic.Pointer[time.Time]
+		c := wrappedClient(t, 1, func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/renew" && sent.CompareAndSwap(nil, new(time.Now())) {
+				return hang(r)
+			}
+			return l.node(r)
+		})
+		held := mustAcquire(t, c, "x", AcquireOptions{TTL: time.Minute})
+		for _, when := range []string{"before", "after"} {
+			sent.Store(nil)
+			awaitConfirmation(held)
+			if took, limit := time.Since(*sent.Load()), DefaultTryTimeout+hedgeAfter; took > limit {
+				t.Fatalf("%s the limit was known, the renewal took %v, want at most %v", when, took, limit)
+			}
+		}
+	})
+}
+
+func TestConnLimit_WithoutALimit_LateRenewalsStayOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		c := wrappedClient(t, 0, func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/renew" {
+				return slowBy(2*DefaultTryTimeout, l.node)(r)
+			}
+			return l.node(r)
+		})
+		held := mustAcquire(t, c, "x", AcquireOptions{TTL: time.Minute})
+		time.Sleep(2 * time.Minute)
+		if err := held.Err(); err != nil {
+			t.Errorf("Err = %v, want nil", err)
+		}
+	})
+}
+
+// wrappedClient returns a client whose real transport is hidden in a wrapper, as tracing libraries do.
+func wrappedClient(t *testing.T, maxConns int, server endpoint) *Client {
+	t.Helper()
+	transport := &http.Transport{MaxConnsPerHost: maxConns, DisableKeepAlives: true}
+	transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go func() {
+			defer far.Close()
+			r, err := http.ReadRequest(bufio.NewReader(far))
+			if err != nil {
+				return
+			}
+			if response, err := server(r.WithContext(t.Context())); err == nil {
+				_, _ = io.Copy(io.Discard, r.Body)
+				_ = response.Write(far) // the client may have closed the connection
+			}
+		}()
+		return near, nil
+	}
+	hc := &http.Client{Transport: struct{ http.RoundTripper }{transport}}
+	c, err := New(Config{Servers: []string{entry}, Key: "secret", Holder: "h", DisableDiscovery: true, HTTPClient: hc})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
