@@ -55,9 +55,10 @@ type Config struct {
 	// HTTPClient sends the requests. If it is nil, the client creates an HTTP client that keeps
 	// connections open. The redirect policy of HTTPClient is not used. Its Timeout limits one
 	// attempt, as TryTimeout does, and does not limit a wait or a watch. When a server falls silent,
-	// the client may call CloseIdleConnections. Do not limit the connections per host, because a late
-	// renewal keeps its connection. Once a renewal has had to wait for a free connection, the client
-	// cancels each renewal after TryTimeout instead.
+	// the client may call CloseIdleConnections. Avoid a limit on connections or concurrent requests,
+	// because a renewal stays open after its timeout. The client cancels such renewals while a request
+	// waits for a connection. If the transport does not support [net/http/httptrace], the client cancels
+	// them only just before the deadline of a lease.
 	HTTPClient *http.Client
 	// Timeout limits one call, including all its attempts. 0 means [DefaultTimeout]. The time
 	// starts when the client has the IP address of a server; the client also waits at most this

@@ -2,32 +2,56 @@ package client
 
 import (
 	"context"
-	"math"
 	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 )
 
-// maxConnWait is how long a request may neither get nor open a connection before that counts as a limit.
+// maxConnWait is how long a request may neither get nor open a connection before it counts as blocked.
 const maxConnWait = 100 * time.Millisecond
 
-// connLimit detects that Config.HTTPClient limits its connections. A silent renewal could then keep the
-// connection that its own repetition needs, so renewals are closed after their timeout from then on.
+// connLimit handles a Config.HTTPClient that limits its connections or its concurrent requests. A silent
+// renewal could keep the connection that its own repetition needs. So while any request is blocked, the
+// renewals that have timed out are closed.
 //
-// A wrapped transport hides its settings, so connLimit observes requests instead. If it mistakes a delay
-// for a limit, the client only misses late confirmations.
+// A wrapped transport hides its settings, so connLimit observes the requests instead. If it mistakes a delay
+// for a limit, the client misses the late confirmations of the renewals that it closes.
 type connLimit struct {
-	reached    context.Context // is done once a renewal has waited for a free connection
-	setReached context.CancelFunc
+	isTraced atomic.Bool   // the transport has reported a connection
+	blocked  chan struct{} // blocked requests send, and renewals that have timed out receive
 }
 
-// watch returns the context for one request, and a function to call when that request has ended.
-func (c connLimit) watch(ctx context.Context) (_ context.Context, stop func()) {
-	waiting := time.AfterFunc(math.MaxInt64, c.setReached)
-	stop = func() { waiting.Stop() }
+// watch returns a context that detects whether its request is blocked. Call stop when the request has ended.
+// Without a trace, a blocked request looks like a slow one, so it counts only if a lease is about to be lost.
+func (c *connLimit) watch(ctx context.Context, isLastChance bool) (_ context.Context, stop func()) {
+	waiting, endWait := context.WithCancel(ctx)
+	timer := time.AfterFunc(maxConnWait, func() {
+		for (c.isTraced.Load() || isLastChance) && waiting.Err() == nil {
+			select {
+			case c.blocked <- struct{}{}:
+			case <-waiting.Done():
+			}
+		}
+	})
+	stop = func() {
+		timer.Stop()
+		endWait()
+	}
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn:      func(string) { waiting.Reset(maxConnWait) },
 		DNSStart:     func(httptrace.DNSStartInfo) { stop() },
 		ConnectStart: func(string, string) { stop() },
-		GotConn:      func(httptrace.GotConnInfo) { stop() },
+		GotConn: func(httptrace.GotConnInfo) {
+			stop()
+			c.isTraced.Store(true)
+		},
 	}), stop
+}
+
+// giveWay waits until a renewal that has timed out ends, and cancels it if a request is blocked before that.
+func (c *connLimit) giveWay(renewal context.Context, cancel context.CancelCauseFunc) {
+	select {
+	case <-c.blocked:
+		cancel(errAttemptTimeout)
+	case <-renewal.Done():
+	}
 }

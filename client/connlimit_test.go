@@ -23,12 +23,34 @@ func TestConnLimit_SilentRenewal_GivesUpTheOnlyConnection(t *testing.T) {
 			return l.node(r)
 		})
 		held := mustAcquire(t, c, "x", AcquireOptions{TTL: time.Minute})
-		for _, when := range []string{"before", "after"} {
-			sent.Store(nil)
-			awaitConfirmation(held)
-			if took, limit := time.Since(*sent.Load()), DefaultTryTimeout+hedgeAfter; took > limit {
-				t.Fatalf("%s the limit was known, the renewal took %v, want at most %v", when, took, limit)
+		awaitConfirmation(held)
+		if took, limit := time.Since(*sent.Load()), DefaultTryTimeout+hedgeAfter; took > limit {
+			t.Errorf("the renewal took %v, want at most %v", took, limit)
+		}
+	})
+}
+
+func TestConnLimit_UntracedTransport_KeepsTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		held := mustAcquire(t, l.client(t, Config{Key: "secret"}), "x", AcquireOptions{TTL: time.Minute})
+		var hasHung atomic.Bool
+		busy := make(chan struct{}, 1) // the transport allows one request at a time
+		l.put(func(r *http.Request) (*http.Response, error) {
+			select {
+			case busy <- struct{}{}:
+				defer func() { <-busy }()
+			case <-r.Context().Done():
+				return nil, r.Context().Err()
 			}
+			if r.URL.Path == "/v1/renew" && !hasHung.Swap(true) {
+				return hang(r)
+			}
+			return l.node(r)
+		}, wholeLayout...)
+		time.Sleep(2 * time.Minute)
+		if err := held.Err(); err != nil {
+			t.Errorf("Err = %v, want nil", err)
 		}
 	})
 }

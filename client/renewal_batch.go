@@ -22,8 +22,8 @@ import (
 //	sent ──▶ late: it looks for the leader ──▶ timed out: it only waits ──▶ closed
 //
 // A lease of an hour can have hundreds of repetitions, so most of them are closed after keptRepetitions
-// further repetitions are due. One renewal in each quarter of the TTL is "lasting": it stays open until a
-// newer renewal is confirmed or the lease ends.
+// times [API.repeatAfter]. One renewal in each quarter of the TTL is "lasting": it stays open until a
+// newer renewal is confirmed or the lease ends. Both kinds close earlier under a [connLimit].
 //
 // These races are possible:
 //
@@ -73,17 +73,14 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 			b.pace.lateAfter = min(b.pace.lateAfter, lateAfter(now, from, own))
 			b.pace.probePause = min(b.pace.probePause, own/15)
 			ttl, left = max(ttl, own), min(left, deadline(from, own).Sub(now))
+			b.pace.isLastChance = b.pace.isLastChance || deadline(from, own).Sub(now) < own/40
 			b.lasting = b.lasting || !l.schedule.hasLastingSince(now.Add(-renewalTimeout(own)))
 			l.schedule.batches = append(l.schedule.batches, b)
 		}
 		b.live, b.pace.ownDelayLimit = len(b.leases), now.Add(left/2)
-		switch {
-		case r.client.api.connLimit.reached.Err() != nil:
-			b.pace.openFor = r.client.api.closeAfter()
-		case b.lasting:
+		b.pace.openFor = keptRepetitions * repeatAfter
+		if b.lasting {
 			b.pace.openFor = ttl
-		default:
-			b.pace.openFor = keptRepetitions * repeatAfter
 		}
 		b.ctx, b.cancel = context.WithTimeout(context.Background(), ttl) // a later response would be useless
 		all, due = append(all, b), later
@@ -96,19 +93,16 @@ func (api *API) reportAfter() time.Duration {
 	return min(api.attemptTimeout, api.timeout, 24*time.Hour) // The limit prevents an overflow.
 }
 
-// closeAfter returns when a renewal is closed under a [connLimit]: between its timeout and its repetition.
-func (api *API) closeAfter() time.Duration { return api.reportAfter() + minBackoff/2 }
-
 // repeatAfter returns the longest time before a renewal without a response is repeated. The repetition
 // follows the timeout, so that it avoids a spare that has failed.
 func (api *API) repeatAfter() time.Duration {
 	return max(api.reportAfter()+minBackoff, maxBackoff)
 }
 
-// repeatDelay returns when to repeat a renewal if open earlier renewals have no response either. The delay
-// grows with their number, so that a very short timeout does not flood a server.
+// repeatDelay returns when to repeat a renewal without a response. The delay grows with the number of
+// earlier renewals that are still open, so that a very short timeout does not flood a server.
 func (api *API) repeatDelay(open int) time.Duration {
-	return min(api.reportAfter()+minBackoff<<min(open, 5), api.repeatAfter())
+	return min(api.reportAfter()+backoffWith(open, 1), api.repeatAfter())
 }
 
 // hasLastingSince reports whether a lasting renewal that was sent after t is in flight.
@@ -147,13 +141,6 @@ func (b *renewalBatch) timedOut(err error) {
 // flight, all calling servers that are down.
 func (b *renewalBatch) run() {
 	defer b.cancel()
-	if api := b.renewer.client.api; b.pace.openFor > api.closeAfter() {
-		stop := context.AfterFunc(api.connLimit.reached, func() {
-			sleep(b.ctx, time.Until(b.sent.Add(api.closeAfter())))
-			b.cancel()
-		})
-		defer stop()
-	}
 	if len(b.leases) == 1 {
 		b.renewOne(b.leases[0])
 		return

@@ -225,7 +225,8 @@ func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch
 		}
 		due = append(due, l)
 		l.schedule.inFlight, l.schedule.skipUntil = true, now.Add(finalRenewalWindow(ttl))
-		repeatAt := now.Add(min(renewalTimeout(ttl), api.repeatDelay(len(l.schedule.batches))))
+		open := len(due[0].schedule.batches) // the same for all leases, so that they stay in one batch
+		repeatAt := now.Add(min(renewalTimeout(ttl), api.repeatDelay(open)))
 		l.schedule.at = earlier(repeatAt, nextFinalRenewal(l.schedule.skipUntil, from, ttl))
 		heap.Fix(&r.leases, 0)
 	}

@@ -183,19 +183,20 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	if err := api.servers.checkServer(server, key != "" && !r.serverChosen); err != nil {
 		return outcome{verdict: noEffect, err: unreachable(server, err)}
 	}
-	if r.pace != nil && api.dialer == nil { // the client's own transport has no limit
+	if api.dialer == nil { // the client's own transport has no limit
 		var stop func()
-		ctx, stop = api.connLimit.watch(ctx)
+		ctx, stop = api.connLimit.watch(ctx, r.pace != nil && r.pace.isLastChance)
 		defer stop()
 	}
 	var conn connTrace
+	if r.pace != nil {
+		var stop func()
+		ctx, stop = api.watchRenewal(ctx, server, r, &conn)
+		defer stop()
+	}
 	req, err := r.httpRequest(httptrace.WithClientTrace(ctx, conn.trace()), target, key)
 	if err != nil {
 		return outcome{verdict: noEffect, err: unreachable(server, err)}
-	}
-	if r.pace != nil {
-		timeout := time.AfterFunc(api.reportAfter(), func() { api.noteTimeout(server, r, &conn) })
-		defer timeout.Stop()
 	}
 	var res response
 	hc := api.httpClientFor(req)
@@ -208,6 +209,9 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	wasSilent := ended(res)
 	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
 		err = errUnhealthy
+	}
+	if errors.Is(err, context.Canceled) && errors.Is(context.Cause(ctx), errAttemptTimeout) {
+		err = errAttemptTimeout
 	}
 	if err != nil && (ctx.Err() == nil || wasSilent) {
 		api.servers.stopUsing(server)
@@ -225,6 +229,19 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 		api.servers.noteNamed(server, res)
 	}
 	return outcome{response: res, verdict: definitive}
+}
+
+// watchRenewal starts the timeout of a background renewal. Call stop when the request has ended.
+func (api *API) watchRenewal(ctx context.Context, server string, r request, conn *connTrace) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timeout := time.AfterFunc(api.reportAfter(), func() {
+		api.noteTimeout(server, r, conn)
+		api.connLimit.giveWay(ctx, cancel)
+	})
+	return ctx, func() {
+		timeout.Stop()
+		cancel(nil)
+	}
 }
 
 // noteTimeout handles the timeout of a background renewal, whose request stays open. The repetition begins
