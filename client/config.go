@@ -57,8 +57,8 @@ type Config struct {
 	// attempt, as TryTimeout does, and does not limit a wait or a watch. When a server falls silent,
 	// the client may call CloseIdleConnections. Avoid a limit on connections or concurrent requests,
 	// because a renewal stays open after its timeout. The client cancels such renewals while a request
-	// waits for a connection. If the transport does not support [net/http/httptrace], the client cancels
-	// them only just before the deadline of a lease.
+	// waits for a connection. If the transport does not support [net/http/httptrace], the client cannot
+	// see that, and cancels them when a lease has a tenth of its TTL left.
 	HTTPClient *http.Client
 	// Timeout limits one call, including all its attempts. 0 means [DefaultTimeout]. The time
 	// starts when the client has the IP address of a server; the client also waits at most this

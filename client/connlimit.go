@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// maxConnWait is how long a request may neither get nor open a connection before it counts as blocked.
+// maxConnWait is how long a request may neither be sent nor open a connection before it counts as blocked.
 const maxConnWait = 100 * time.Millisecond
 
 // connLimit handles a Config.HTTPClient that limits its connections or its concurrent requests. A silent
@@ -17,15 +17,19 @@ const maxConnWait = 100 * time.Millisecond
 // A wrapped transport hides its settings, so connLimit observes the requests instead. If it mistakes a delay
 // for a limit, the client misses the late confirmations of the renewals that it closes.
 type connLimit struct {
-	isTraced atomic.Bool   // the transport has reported a connection
+	isTraced atomic.Bool   // the transport has reported that it sent a request
 	blocked  chan struct{} // blocked requests send, and renewals that have timed out receive
 }
 
 // watch returns a context that detects whether its request is blocked. Call stop when the request has ended.
 // Without a trace, a blocked request looks like a slow one, so it counts only if a lease is about to be lost.
 func (c *connLimit) watch(ctx context.Context, isLastChance bool) (_ context.Context, stop func()) {
+	wait := maxConnWait
+	if isLastChance && !c.isTraced.Load() {
+		wait = 0
+	}
 	waiting, endWait := context.WithCancel(ctx)
-	timer := time.AfterFunc(maxConnWait, func() {
+	timer := time.AfterFunc(wait, func() {
 		for (c.isTraced.Load() || isLastChance) && waiting.Err() == nil {
 			select {
 			case c.blocked <- struct{}{}:
@@ -40,7 +44,7 @@ func (c *connLimit) watch(ctx context.Context, isLastChance bool) (_ context.Con
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		DNSStart:     func(httptrace.DNSStartInfo) { stop() },
 		ConnectStart: func(string, string) { stop() },
-		GotConn: func(httptrace.GotConnInfo) {
+		WroteHeaders: func() { // With HTTP/2, a request that has a connection may still wait for a stream.
 			stop()
 			c.isTraced.Store(true)
 		},

@@ -33,7 +33,8 @@ func TestConnLimit_SilentRenewal_GivesUpTheOnlyConnection(t *testing.T) {
 func TestConnLimit_UntracedTransport_KeepsTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
-		held := mustAcquire(t, l.client(t, Config{Key: "secret"}), "x", AcquireOptions{TTL: time.Minute})
+		c := l.client(t, Config{Key: "secret", TryTimeout: 500 * time.Millisecond})
+		held := mustAcquire(t, c, "x", AcquireOptions{TTL: 3 * time.Second})
 		var hasHung atomic.Bool
 		busy := make(chan struct{}, 1) // the transport allows one request at a time
 		l.put(func(r *http.Request) (*http.Response, error) {

@@ -151,6 +151,11 @@ func nextFinalRenewal(t, from time.Time, ttl time.Duration) time.Time {
 	return deadline(from, ttl)
 }
 
+// isLastChance reports whether the last three final renewals have begun.
+func isLastChance(now, from time.Time, ttl time.Duration) bool {
+	return !now.Add(finalRenewalWindow(ttl)).Before(finalRenewals(from, ttl)[3])
+}
+
 // lateAfter returns after how long a renewal that is sent now is late. A final renewal is late immediately.
 func lateAfter(now, from time.Time, ttl time.Duration) time.Duration {
 	if now.Add(finalRenewalWindow(ttl)).Before(finalRenewals(from, ttl)[0]) {

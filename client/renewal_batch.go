@@ -73,7 +73,7 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 			b.pace.lateAfter = min(b.pace.lateAfter, lateAfter(now, from, own))
 			b.pace.probePause = min(b.pace.probePause, own/15)
 			ttl, left = max(ttl, own), min(left, deadline(from, own).Sub(now))
-			b.pace.isLastChance = b.pace.isLastChance || deadline(from, own).Sub(now) < own/40
+			b.pace.isLastChance = b.pace.isLastChance || isLastChance(now, from, own)
 			b.lasting = b.lasting || !l.schedule.hasLastingSince(now.Add(-renewalTimeout(own)))
 			l.schedule.batches = append(l.schedule.batches, b)
 		}

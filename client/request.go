@@ -78,7 +78,7 @@ type pace struct {
 	probePause time.Duration // the shortest pause between its probes
 	openFor    time.Duration // replaces the timeouts of the call and its attempts; see renewal_batch.go
 	timedOut   func(error)   // is called instead when a request reaches one of those timeouts
-	// isLastChance is set for the last two of the [finalRenewals].
+	// isLastChance is set if a lease is about to be lost.
 	isLastChance bool
 	// ownDelayLimit is the latest value of ownDelayEnds. It leaves the lease time to try the other servers.
 	ownDelayLimit time.Time

@@ -74,7 +74,7 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 	switch {
 	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), errAttemptTimeout):
 		// The caller has cancelled or run out of time, which says nothing about the server.
-	case ctx.Err() != nil && r.pace != nil:
+	case r.pace != nil && (ctx.Err() != nil || o.err != nil && errors.Is(o.err, errAttemptTimeout)):
 		// noteTimeout has recorded the failure, and the server may have recovered since.
 	case o.verdict != definitive && !o.err.isOverloaded():
 		api.servers.failed(server)
