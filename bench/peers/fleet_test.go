@@ -22,8 +22,9 @@ import (
 )
 
 var (
-	holders  = flag.Int("holders", 1000, "number of holders, each with its own client and one lease")
-	flooders = flag.Int("flooders", 4000, "number of connections that flood the leader")
+	holders    = flag.Int("holders", 1000, "number of holders, each with its own client and one lease")
+	onlyLeader = flag.Bool("only-leader", false, "give the holders only the address of the leader")
+	flooders   = flag.Int("flooders", 4000, "number of connections that flood the leader")
 )
 
 const (
@@ -79,7 +80,11 @@ func BenchmarkOverload(b *testing.B) {
 
 // startFleet returns when every holder has its lease.
 func (c benchCluster) startFleet() []*api.Lease {
-	config, err := c.peer.(withFlags).config(c.ports.addresses(forClients)...)
+	servers := c.ports.addresses(forClients)
+	if *onlyLeader {
+		servers = []string{c.ports.address(c.leader(), forClients)}
+	}
+	config, err := c.peer.(withFlags).config(servers...)
 	c.check(err)
 	leases := make([]*api.Lease, *holders)
 	var g errgroup.Group
