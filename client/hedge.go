@@ -23,7 +23,8 @@ import (
 // client waits longer if the leader has just been slow. A probe goes to a server at which the request is not
 // waiting.
 //
-// All clients follow this design; see "Find the leader" in docs/use/write-a-client.md.
+// All clients follow this design; see "Find the leader" in docs/use/write-a-client.md. The manual calls
+// this kind of probe a leader query.
 //
 // These races are possible:
 //

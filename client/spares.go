@@ -12,7 +12,8 @@ import (
 // A client uses its given servers and follows redirects. Any other member is a spare, whose address may be
 // unreachable from here, require TLS, or belong to a stranger by now. A spare therefore gets only probes
 // without the API key, and only while a server fails or is late, until it has responded as a member.
-// "Which servers a client uses" in docs/use/write-a-client.md states this rule for all clients.
+// "Which servers a client uses" in docs/use/write-a-client.md states this rule for all clients, and calls
+// this kind of probe the verification of a spare.
 //
 //	       ── a probe succeeds, or a redirect leads to it ──▶
 //	unused                                                    in use

@@ -132,7 +132,7 @@ predict "A fourth node joins the cluster. How many node failures can the cluster
 filter=wrap must scripts/cluster.sh add
 expect "the number of voters" 3 "$("$binary" members | grep -cE ' voter +(yes|no) ')"
 reveal "Four voters would need a majority of three, so a fourth vote does not help (see lab 4). The new node" \
-  "therefore gets no vote. It replicates the log as a spare, and replaces the next voter that is removed:"
+  "therefore gets no vote. It still replicates the log, and replaces the next voter that is removed:"
 find_leader
 dead=$(a_follower)
 must scripts/cluster.sh kill "$dead"
