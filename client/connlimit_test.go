@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -26,6 +27,48 @@ func TestConnLimit_SilentRenewal_GivesUpTheOnlyConnection(t *testing.T) {
 		awaitConfirmation(held)
 		if took, limit := time.Since(*sent.Load()), DefaultTryTimeout+hedgeAfter; took > limit {
 			t.Errorf("the renewal took %v, want at most %v", took, limit)
+		}
+	})
+}
+
+func TestConnLimit_SilentRenewal_GivesUpTheOnlyStream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		var sent atomic.Pointer[time.Time]
+		l.put(withStreams(1, func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/renew" && sent.CompareAndSwap(nil, new(time.Now())) {
+				return hang(r)
+			}
+			return l.node(r)
+		}), wholeLayout...)
+		c := l.client(t, Config{Key: "secret", DisableDiscovery: true})
+		awaitConfirmation(mustAcquire(t, c, "x", AcquireOptions{TTL: time.Minute}))
+		if took, limit := time.Since(*sent.Load()), DefaultTryTimeout+hedgeAfter; took > limit {
+			t.Errorf("the renewal took %v, want at most %v", took, limit)
+		}
+	})
+}
+
+func TestConnLimit_ClosedRenewal_KeepsTheRecoveredLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLayout()
+		var renewals atomic.Int32
+		l.put(withStreams(3, func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/renew" && renewals.Add(1) <= 2 { // a confirmation closes only the first
+				return hang(r)
+			}
+			return l.node(r)
+		}), wholeLayout...)
+		c := l.client(t, Config{Key: "secret", DisableDiscovery: true})
+		awaitConfirmation(mustAcquire(t, c, "x", AcquireOptions{TTL: time.Minute}))
+		select {
+		case c.api.connLimit.blocked <- struct{}{}:
+		case <-time.After(time.Second):
+			t.Fatal("no renewal has stayed open")
+		}
+		synctest.Wait()
+		if c.API().Leader() == "" {
+			t.Error("the client has forgotten the leader")
 		}
 	})
 }
@@ -71,6 +114,27 @@ func TestConnLimit_WithoutALimit_LateRenewalsStayOpen(t *testing.T) {
 			t.Errorf("Err = %v, want nil", err)
 		}
 	})
+}
+
+// withStreams behaves like HTTP/2: a request gets a connection immediately, and then waits for one of n streams.
+func withStreams(n int, server endpoint) endpoint {
+	streams := make(chan struct{}, n)
+	return func(r *http.Request) (*http.Response, error) {
+		trace := httptrace.ContextClientTrace(r.Context())
+		if trace != nil && trace.GotConn != nil {
+			trace.GotConn(httptrace.GotConnInfo{})
+		}
+		select {
+		case streams <- struct{}{}:
+			defer func() { <-streams }()
+		case <-r.Context().Done():
+			return nil, r.Context().Err()
+		}
+		if trace != nil && trace.WroteHeaders != nil {
+			trace.WroteHeaders()
+		}
+		return server(r)
+	}
 }
 
 // wrappedClient returns a client whose real transport is hidden in a wrapper, as tracing libraries do.
