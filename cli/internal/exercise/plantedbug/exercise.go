@@ -64,17 +64,24 @@ var Exercise = exercise.Exercise{
 
 // crashes shows every bug. With its seed, the clients reach the rarest cases, such as a stale write,
 // before the first crash, while runs still hardly differ. An odd seed would make one node slow.
+//
+// A follower restarts just before the end, when all remaining waiters give up. A snapshot's waiters are
+// thus used after a restore, which the crashes of the leader achieve only in most runs.
 var crashes = scenario{
 	name: "crashes", exactTimes: true,
 	Seed: 12, Nodes: 3, Duration: 15 * time.Second,
-	Schedule: faults.Schedule{killLeader(6 * time.Second), killLeader(10 * time.Second)},
+	Schedule: faults.Schedule{
+		kill(faults.Leader, 6*time.Second, time.Second),
+		kill(faults.Leader, 10*time.Second, time.Second),
+		kill(faults.Follower, 14*time.Second, 300*time.Millisecond),
+	},
 }
 
 // manyFaults has partitions, pauses, failing disks and wrong clocks during its first 20 seconds.
 var manyFaults = scenario{name: "many-faults", Seed: 4, Nodes: 5, Duration: 35 * time.Second}
 
-func killLeader(at time.Duration) faults.Step {
-	return faults.Step{AtMillis: at.Milliseconds(), Node: faults.Leader, Fault: faults.Fault{Kind: faults.Kill, DurationMillis: 1000}}
+func kill(node faults.Target, at, downtime time.Duration) faults.Step {
+	return faults.Step{AtMillis: at.Milliseconds(), Node: node, Fault: faults.Fault{Kind: faults.Kill, DurationMillis: downtime.Milliseconds()}}
 }
 
 // prepare creates the working copy if necessary, and compiles the simulation with its sources.
