@@ -40,15 +40,49 @@ func Recheck(path string, blackBox bool) (*Outcome, error) {
 	}
 	p := params(out.Applied, out.Config.Nodes, out.Config.Duration, out.LateCPU+out.LateDisk, blackBox)
 	if !known {
-		p.Need, p.Missing = check.Need{}, []string{"the injected faults are unknown: there is no " + scheduleFile + " next to the history"}
+		p = withoutSchedule(p, out.History)
 	}
 	out.check(p)
 	return out, nil
 }
 
+// fastestClockError is the error of a lease clock at 200%, the highest rate that a fault can set.
+const fastestClockError = 0.5
+
+// withoutSchedule adapts p to a history whose schedule is missing, so that the effect of an injected
+// fault is not reported as a violation.
+//
+// A history records a fault only when the fault has ended. A complete history therefore lists all
+// faults, but a run that was killed may have had any other fault as well: a fast clock that shortens
+// TTLs, a full disk that stops a node (P19), or a partition that interrupts the service (P20).
+func withoutSchedule(p check.Params, h *history.History) check.Params {
+	p.Need = check.Need{}
+	p.Missing = []string{"the injected faults are unknown: there is no " + scheduleFile + " next to the history"}
+	if isCutShort(h) {
+		p.ClockMargin += fastestClockError
+		p.LeaveOut = append(p.LeaveOut, "P19", "P20")
+	} else {
+		p.ClockMargin += clockError(recordedClockRates(h))
+	}
+	return p
+}
+
+// recordedClockRates returns a step, without a node or a time, for each clock rate that h records.
+func recordedClockRates(h *history.History) (rates faults.Schedule) {
+	for _, recorded := range h.Faults {
+		f := faults.Fault{Kind: faults.ClockRate}
+		if _, err := fmt.Sscanf(recorded.Detail, "clock_rate %d%%", &f.Percent); err == nil {
+			rates = append(rates, faults.Step{Fault: f})
+		}
+	}
+	return rates
+}
+
+func isCutShort(h *history.History) bool { return h.Torn || h.End == nil }
+
 // check checks the history of the outcome, which may be the history of an incomplete run.
 func (o *Outcome) check(p check.Params) {
-	if o.History.Torn || o.History.End == nil {
+	if isCutShort(o.History) {
 		// Calls that were in flight have left log entries but no operation, and the faults that were
 		// active may be missing.
 		p.Others, p.LeaveOut = true, append(p.LeaveOut, "P9", "P15")
