@@ -56,7 +56,7 @@ var Exercise = exercise.Exercise{
 	},
 	Prepare: prepare,
 	Stages: []exercise.Stage{
-		{Name: crashes.name, About: "three nodes keep the rules while the leader crashes twice", Check: crashes.check, Limit: stageLimit},
+		{Name: crashes.name, About: "three nodes keep the rules while one node at a time crashes", Check: crashes.check, Limit: stageLimit},
 		{Name: manyFaults.name, About: "five nodes keep the rules under overlapping faults", Check: manyFaults.check, Limit: stageLimit},
 		{Name: "unit-tests", About: "leasehold's own tests of the two packages pass", Check: checkUnitTests, Limit: stageLimit},
 	},
@@ -65,8 +65,8 @@ var Exercise = exercise.Exercise{
 // crashes shows every bug. With its seed, the clients reach the rarest cases, such as a stale write,
 // before the first crash, while runs still hardly differ. An odd seed would make one node slow.
 //
-// A follower restarts just before the end, when all remaining waiters give up. A snapshot's waiters are
-// thus used after a restore, which the crashes of the leader achieve only in most runs.
+// One bug shows only if a node restores a waiter from a snapshot, and that waiter then gives up or
+// retries. The crashes of the leader do not always cause this, so a follower also restarts near the end.
 var crashes = scenario{
 	name: "crashes", exactTimes: true,
 	Seed: 12, Nodes: 3, Duration: 15 * time.Second,
