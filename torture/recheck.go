@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"leasehold/faults"
@@ -61,10 +62,22 @@ func withoutSchedule(p check.Params, h *history.History) check.Params {
 	if isCutShort(h) {
 		p.ClockMargin += fastestClockError
 		p.LeaveOut = append(p.LeaveOut, "P19", "P20")
+		p.Missing = append(p.Missing, nodeFailures(h)...)
 	} else {
 		p.ClockMargin += clockError(recordedClockRates(h))
 	}
 	return p
+}
+
+// nodeFailures describes the failures that P19 would have examined, so that the reader can judge them.
+func nodeFailures(h *history.History) (sentences []string) {
+	for _, f := range h.Faults {
+		if f.Kind == "failed" || f.Kind == "no start" {
+			sentences = append(sentences, fmt.Sprintf("it was not checked whether a disk fault made %s fail at %v: %s",
+				strings.Join(f.Nodes, ", "), f.From.Round(time.Millisecond), f.Detail))
+		}
+	}
+	return sentences
 }
 
 // recordedClockRates returns a step, without a node or a time, for each clock rate that h records.
@@ -85,7 +98,7 @@ func (o *Outcome) check(p check.Params) {
 	if isCutShort(o.History) {
 		// Calls that were in flight have left log entries but no operation, and the faults that were
 		// active may be missing.
-		p.Others, p.LeaveOut = true, append(p.LeaveOut, "P9", "P15")
+		p.Others, p.LeaveOut = true, append(p.LeaveOut, "P9", "P15", "P18")
 		p.Missing = append(p.Missing, "the run was cut short")
 	}
 	o.params, o.Report = p, check.Check(o.History, p)

@@ -38,22 +38,68 @@ func TestRecheck_WithoutSchedule(t *testing.T) {
 		{"killed, outage", outage(), "P20", check.NotChecked},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			var file bytes.Buffer
-			recorder := history.NewRecorder(&file)
-			for _, r := range tc.records {
-				recorder.Add(r)
-			}
-			path := filepath.Join(t.TempDir(), "history.jsonl")
-			write(t, path, file.Bytes())
-			o, err := torture.Recheck(path, false)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := o.Report.Of(tc.property); got.Status != tc.want {
+			if got := recheckRecords(t, tc.records).Of(tc.property); got.Status != tc.want {
 				t.Errorf("%s is %q, want %q: %+v", tc.property, got.Status, tc.want, got.Violations)
 			}
 		})
 	}
+}
+
+func TestRecheck_KilledRun_NamesFailedNodes(t *testing.T) {
+	report := recheckRecords(t, []history.Record{history.Fault{From: time.Second, Kind: "failed", Nodes: []string{"n1"}, Detail: "panic"}})
+	if want := "it was not checked whether a disk fault made n1 fail at 1s: panic"; !slices.Contains(report.Missing, want) {
+		t.Errorf("the report lists %q as missing, want %q among them", report.Missing, want)
+	}
+}
+
+// Each history has a log entry whose call is missing. That call may have been in flight when the
+// run was killed, so only a complete history proves a violation.
+func TestRecheck_CallInFlight(t *testing.T) {
+	entry := func(index uint64, name string) history.Entry {
+		return history.Entry{Index: index, Term: 1, Kind: "acquire", Command: lease.Acquire{Name: name, Holder: "h", RequestID: "r", TTL: time.Minute}}
+	}
+	call := func(kind history.Kind, name string, at time.Duration, answer history.Answer) history.Operation {
+		return history.Operation{
+			Kind: kind, Name: name, Holder: "h", RequestID: "r", TTL: time.Minute,
+			Call: at, Return: at + 1, Outcome: history.OK, Answer: answer,
+		}
+	}
+	firstAttemptMissing := []history.Record{
+		entry(1, "a"), entry(2, "b"), entry(3, "a"),
+		call(history.Acquire, "b", 10, history.Answer{Token: 2, Index: 2}),
+		call(history.Acquire, "a", 20, history.Answer{Token: 1, Index: 3, Replayed: true}),
+	}
+	unknown := call(history.Acquire, "a", 10, history.Answer{})
+	unknown.Outcome, unknown.Code = history.Unknown, history.ConnectionEnded
+	retryMissing := []history.Record{
+		entry(1, "a"), entry(2, "a"), unknown,
+		call(history.Lookup, "a", 20, history.Answer{Token: 1, Index: 1, State: "granted"}),
+	}
+	for property, records := range map[string][]history.Record{"P4": firstAttemptMissing, "P18": retryMissing} {
+		if got := recheckRecords(t, records); got.Verdict != check.IsInconclusive {
+			t.Errorf("%s: the verdict on the killed run is %v, want inconclusive: %+v", property, got.Verdict, got.Of(property))
+		}
+		if got := recheckRecords(t, append(records, history.End{At: time.Minute})).Of(property); got.Status != check.Violated {
+			t.Errorf("%s is %q in the complete history, want a violation", property, got.Status)
+		}
+	}
+}
+
+// recheckRecords saves a history without the other files of a run, and checks it.
+func recheckRecords(t *testing.T, records []history.Record) *check.Report {
+	t.Helper()
+	var file bytes.Buffer
+	recorder := history.NewRecorder(&file)
+	for _, r := range records {
+		recorder.Add(r)
+	}
+	path := filepath.Join(t.TempDir(), "history.jsonl")
+	write(t, path, file.Bytes())
+	o, err := torture.Recheck(path, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &o.Report
 }
 
 // expiryAfter returns the records of a grant that has a TTL of 10 s and expires after d.

@@ -205,7 +205,7 @@ type run struct {
 }
 
 func newRun(h *history.History, p Params) *run {
-	r := &run{h: h, p: p, log: h.Merge(), seen: view(h)}
+	r := &run{h: h, p: p, log: h.Merge(), seen: view(h, p.Others)}
 	r.places = newPlacement(h, r.log)
 	r.replay, r.noReplay = newReplay(h, r.log)
 	if r.replay != nil {

@@ -30,7 +30,8 @@ type historyView struct {
 	sent  map[history.Attempt]int
 }
 
-func view(h *history.History) *historyView {
+// view derives the historyView of h. If partial is true, h may lack some calls.
+func view(h *history.History, partial bool) *historyView {
 	v := &historyView{asked: make(map[history.Attempt]time.Duration), sent: make(map[history.Attempt]int)}
 	type key struct {
 		history.Attempt
@@ -63,6 +64,9 @@ func view(h *history.History) *historyView {
 	}
 	for _, g := range v.grants {
 		g.asked = v.asked[g.attempt]
+		if partial && g.first.Answer.Replayed {
+			g.asked = 0 // a missing call may have made the grant at any earlier time
+		}
 	}
 	slices.SortStableFunc(v.grants, func(a, b *grantSeen) int { return cmp.Compare(a.token, b.token) })
 	return v
