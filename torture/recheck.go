@@ -64,7 +64,7 @@ func withoutSchedule(p check.Params, h *history.History) check.Params {
 		p.LeaveOut = append(p.LeaveOut, "P19", "P20")
 		p.Missing = append(p.Missing, nodeFailures(h)...)
 	} else {
-		p.ClockMargin += clockError(recordedClockRates(h))
+		p.ClockMargin += clockError(fastClocks(h))
 	}
 	return p
 }
@@ -80,11 +80,12 @@ func nodeFailures(h *history.History) (sentences []string) {
 	return sentences
 }
 
-// recordedClockRates returns a step, without a node or a time, for each clock rate that h records.
-func recordedClockRates(h *history.History) (rates faults.Schedule) {
+// fastClocks returns a step, without a node or a time, for each fast clock that h records. A slow
+// clock needs no margin, because the limit for a late expiry counts from the end of the last fault.
+func fastClocks(h *history.History) (rates faults.Schedule) {
 	for _, recorded := range h.Faults {
 		f := faults.Fault{Kind: faults.ClockRate}
-		if _, err := fmt.Sscanf(recorded.Detail, "clock_rate %d%%", &f.Percent); err == nil {
+		if _, err := fmt.Sscanf(recorded.Detail, "clock_rate %d%%", &f.Percent); err == nil && f.Percent > 100 {
 			rates = append(rates, faults.Step{Fault: f})
 		}
 	}

@@ -17,8 +17,11 @@ import (
 // Without a schedule, a property is violated only if no fault that the run may have had explains
 // the history.
 func TestRecheck_WithoutSchedule(t *testing.T) {
-	fast := faults.Fault{Kind: faults.ClockRate, Percent: 125, DurationMillis: 10_000}
-	fastClock := []history.Record{history.Fault{To: fast.Duration(), Kind: history.KindOf(fast), Detail: fast.String()}}
+	clock := func(percent int64) []history.Record {
+		f := faults.Fault{Kind: faults.ClockRate, Percent: percent, DurationMillis: 10_000}
+		return []history.Record{history.Fault{To: f.Duration(), Kind: history.KindOf(f), Detail: f.String()}}
+	}
+	fastClock, slowClock := clock(125), clock(50)
 	nodeStops := []history.Record{history.Fault{Kind: "failed", Nodes: []string{"n1"}}}
 	end := []history.Record{history.End{At: time.Minute}}
 	for _, tc := range []struct {
@@ -30,6 +33,7 @@ func TestRecheck_WithoutSchedule(t *testing.T) {
 		{"complete, early expiry", slices.Concat(expiryAfter(9*time.Second), end), "P8", check.Violated},
 		{"complete, recorded clock explains expiry", slices.Concat(expiryAfter(8*time.Second), fastClock, end), "P8", check.OK},
 		{"complete, too early for recorded clock", slices.Concat(expiryAfter(7*time.Second), fastClock, end), "P8", check.Violated},
+		{"complete, slow clock explains nothing", slices.Concat(expiryAfter(9*time.Second), slowClock, end), "P8", check.Violated},
 		{"complete, node stops", slices.Concat(nodeStops, end), "P19", check.Violated},
 		{"complete, outage", slices.Concat(outage(), end), "P20", check.Violated},
 		{"killed, fastest clock explains expiry", expiryAfter(5 * time.Second), "P8", check.OK},
