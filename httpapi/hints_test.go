@@ -37,9 +37,9 @@ func TestMangledBody_GetsTheFormThatWorksOnWindows(t *testing.T) {
 	for _, tc := range []struct{ path, body, want string }{
 		{"/v1/acquire", `'{name:a,holder:alice}'`, `-d "{\"name\":\"jobs/a\",`},
 		{"/v1/renew", `'{name:`, `-d "{\"name\":\"jobs/a\",`}, // cmd.exe has split the body at a space
-		{"/v1/transfer", `'{"to":"n2"}'`, `-d "{\"field\":\"value\"}"`},
+		{"/v1/transfer", `'{"to":"n2"}'`, `-d "{\"to\":\"n2\"}"`},
 		{"/v1/release", `{name:a,holder:alice}`, `-d '{\"name\":\"jobs/a\",`},
-		{"/v1/batch", ` { calls: [] }`, `-d '{\"field\":\"value\"}'`},
+		{"/v1/batch", ` { calls: [] }`, `-d '{\"calls\":[{\"acquire\":`},
 	} {
 		p := problemIn(t, do(t, s, "POST", tc.path, tc.body))
 		if p.Code != "invalid_argument" || !strings.Contains(p.Detail, tc.want) || strings.Contains(p.Detail, `-d '{"`) {
@@ -64,21 +64,89 @@ func TestTrailingSlash_IsNamedIfTheRouteExistsWithoutIt(t *testing.T) {
 	}
 }
 
-func TestExampleBodies_AreAccepted(t *testing.T) {
-	servers := map[string]*Server{"POST": newServer(t, newFake()), "PUT": newServer(t, newRegisterFake())}
-	tried := 0
-	for _, rt := range routes {
-		body, ok := exampleBodies[rt.pattern]
-		if !ok || rt.method == "GET" {
-			continue
+func TestMalformedBody_GetsOnlyTheHintThatItsTextSupports(t *testing.T) {
+	const (
+		cmd, powerShell, pasted = "cmd.exe ignores single quotes", "the double quotes are missing", "remove the backslashes"
+		single, empty, none     = "JSON needs double quotes", "a value is missing", "a valid example is"
+	)
+	s := newServer(t, newFake())
+	for _, tc := range []struct{ body, want string }{
+		{`{'name':'a','holder':'alice','ttl_ms':60000}`, single},
+		{` { 'name': "it's" }`, single},
+		{`{"name":"a","holder":'alice'}`, single},
+		{`{name:'a'}`, single},
+		{`[{'name':'a'}]`, single},
+		{`'{name:a,holder:alice}'`, cmd},
+		{`'{"name":"a"}'`, cmd},
+		{`{name:a,holder:alice}`, powerShell},
+		{`{name: a, holder: o'brien}`, powerShell},
+		{`{\"name\":\"a\",\"value\":\"b: 'c'\"}`, pasted},
+		{`{"name":"a","ttl_ms":}`, empty},
+		{`{"ttl_ms": ,"name":"a"}`, empty},
+		{`{"name":"a","value":"b: 'c', \"d\":,",}`, none},
+		{`{"name":"a","value":"b: 'c`, none},
+		{`{"name":"a" "holder":"alice"}`, none},
+		{`{name:"a"}`, none},
+		{`{`, none},
+		{`{}}`, none},
+		{`{1,2}`, none},
+		{`name=a&holder=alice`, none},
+	} {
+		p := problemIn(t, do(t, s, "POST", "/v1/acquire", tc.body))
+		if p.Code != "invalid_argument" || !strings.Contains(p.Detail, " ("+tc.want) {
+			t.Errorf("%s: got %s: %s; want a hint that begins with %q", tc.body, p.Code, p.Detail, tc.want)
 		}
-		tried++
-		if w := do(t, servers[rt.method], rt.method, strings.Replace(rt.pattern, "{name...}", "a", 1), body); w.Code != 200 {
-			t.Errorf("the example body of %s: got %d %s, want 200", rt.pattern, w.Code, w.Body)
+		if (tc.want == single || tc.want == none) && strings.Contains(strings.ToLower(p.Detail), "shell") {
+			t.Errorf("%s: got %s; want no advice about a shell", tc.body, p.Detail)
 		}
 	}
-	if tried != len(exampleBodies) {
-		t.Errorf("only %d of %d examples belong to a route", tried, len(exampleBodies))
+}
+
+// The test takes each example from the bytes that curl shows, and follows the advice that goes with it.
+func TestFieldsInURL_LeadToAnExampleThatWorks(t *testing.T) {
+	example := regexp.MustCompile(`JSON body.* -X (\w+) -d '([^']*)' if you leave out the backslashes`)
+	for key, request := range requestTypes {
+		method, path, _ := strings.Cut(strings.Replace(key, "{name}", "a", 1), " ")
+		var backend Backend = fakeWithMembers("n2")
+		if method == "PUT" {
+			backend = newRegisterFake()
+		}
+		s := newServerWithEveryRoute(t, backend)
+		for _, attempt := range []string{"GET", "POST", method} {
+			target := path + "?other=1&" + request.fields.Names[0] + "=%27$(reboot)"
+			shown := do(t, s, attempt, target, "").Body.String()
+			match := example.FindStringSubmatch(shown)
+			if match == nil || strings.Contains(shown, "reboot") {
+				t.Errorf("%s %s: got %s; want an example with a JSON body, and without the value from the URL", attempt, target, shown)
+				continue
+			}
+			if w := do(t, s, match[1], path, strings.ReplaceAll(match[2], `\`, "")); w.Code != 200 {
+				t.Errorf("%s %s with the example %s: got %d %s, want 200", match[1], path, match[2], w.Code, w.Body)
+			}
+		}
+	}
+}
+
+func TestFieldsInURL_AreNamedOnlyIfTheBodyHasThem(t *testing.T) {
+	s := newServer(t, newFake())
+	for _, tc := range []struct {
+		method, target string
+		status         int
+		field, hint    string
+	}{
+		{"GET", "/v1/acquire?name=a&ttl_ms=1000", 405, "", "A POST takes name in a JSON body"},
+		{"POST", "/v1/acquire?request_id=r&wait_ms=1000", 400, "wait_ms", "A POST takes wait_ms in a JSON body"},
+		{"GET", "/v1/registers/a?value=v", 400, "value", "A PUT takes value in a JSON body"},
+		{"GET", "/v1/acquire?request_id=r", 405, "", ""}, // also a parameter
+		{"POST", "/v1/acquire?consistency=stale", 400, "consistency", ""},
+		{"POST", "/v1/release?ttl_ms=1000", 400, "ttl_ms", ""},
+		{"GET", "/v1/leases?name=a", 400, "name", ""},
+		{"POST", "/v1/control?node=n1", 404, "", ""}, // the route is off
+	} {
+		p := problemIn(t, do(t, s, tc.method, tc.target, ""))
+		if p.Status != tc.status || p.Field != tc.field || !strings.Contains(p.Detail, tc.hint) || tc.hint == "" && strings.Contains(p.Detail, "body") {
+			t.Errorf("%s %s: got %d for the field %q: %s; want %d for %q with the hint %q", tc.method, tc.target, p.Status, p.Field, p.Detail, tc.status, tc.field, tc.hint)
+		}
 	}
 }
 
