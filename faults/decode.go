@@ -3,6 +3,7 @@ package faults
 import (
 	"slices"
 
+	"leasehold/internal/jsonnumber"
 	"leasehold/strictjson"
 )
 
@@ -35,7 +36,7 @@ func parseStep(data []byte) (Step, error) {
 		switch name {
 		case "at_ms":
 			timed = true
-			s.AtMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
+			s.AtMillis, err = readMillis(r, boundsOf[name])
 		case "node":
 			s.Node, err = text(r)
 		default:
@@ -69,22 +70,40 @@ func (f *Fault) read(r *strictjson.Reader, name string) (err error) {
 	case "percent":
 		f.Percent, err = r.Int(1, 200) // Validate knows the bounds of the kind
 	case "shift_ms":
-		f.ShiftMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
+		f.ShiftMillis, err = readMillis(r, boundsOf[name])
 		if err == nil && f.ShiftMillis == 0 {
 			err = r.Refuse("must not be 0")
 		}
 	case "duration_ms":
-		f.DurationMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
+		f.DurationMillis, err = readMillis(r, boundsOf[name])
 	case "delay_ms":
-		f.DelayMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
+		f.DelayMillis, err = readMillis(r, boundsOf[name])
 	case "jitter_ms":
-		f.JitterMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
+		f.JitterMillis, err = readMillis(r, boundsOf[name])
 	case "index":
-		f.Index, err = r.Int(boundsOf[name].min, boundsOf[name].max)
+		f.Index, err = readPlainInt(r, boundsOf[name])
 	case "count":
-		f.Count, err = r.Int(boundsOf[name].min, boundsOf[name].max)
+		f.Count, err = readPlainInt(r, boundsOf[name])
 	}
 	return err
+}
+
+// readMillis reads a whole number of milliseconds, which may be written as 60000, 60000.0 or 6e4.
+func readMillis(r *strictjson.Reader, b bounds) (int64, error) {
+	n, err := r.Int(b.min, b.max)
+	if whole, ok := jsonnumber.Whole(jsonnumber.Last(r)); ok && b.has(whole) {
+		return whole, nil
+	}
+	return n, err
+}
+
+// readPlainInt reads a log index or a count, which must be written in plain digits.
+func readPlainInt(r *strictjson.Reader, b bounds) (int64, error) {
+	n, err := r.Int(b.min, b.max)
+	if jsonnumber.IsFloat(jsonnumber.Last(r)) {
+		return 0, jsonnumber.RefuseFloat(r, uint64(b.min), uint64(b.max))
+	}
+	return n, err
 }
 
 // text reads a non-empty string. A field without a value must be omitted.

@@ -85,8 +85,8 @@ func TestParse_Hostile(t *testing.T) {
 		`{"fault":"cut","duration_ms":0}`:                                   `duration_ms must be a whole number from 1 to 86400000, not 0`,
 		`{"fault":"cut","duration_ms":-1}`:                                  `duration_ms must be a whole number from 1 to 86400000, not -1`,
 		`{"fault":"cut","duration_ms":86400001}`:                            `duration_ms must be a whole number from 1 to 86400000, not 86400001`,
-		`{"fault":"cut","duration_ms":1.0}`:                                 `duration_ms must be a whole number from 1 to 86400000, not 1.0`,
-		`{"fault":"cut","duration_ms":1e3}`:                                 `duration_ms must be a whole number from 1 to 86400000, not 1e3`,
+		`{"fault":"cut","duration_ms":1.5}`:                                 `duration_ms must be a whole number from 1 to 86400000, not 1.5`,
+		`{"fault":"cut","duration_ms":1e9}`:                                 `duration_ms must be a whole number from 1 to 86400000, not 1e9`,
 		`{"fault":"cut","duration_ms":"1"}`:                                 `duration_ms must be a whole number`,
 		`{"fault":"cut","duration_ms":99999999999999999999}`:                `duration_ms must be a whole number`,
 		`{"fault":"cut","duration_ms":1,"peers":[]}`:                        `peers must be a list of 1 to 16 node IDs`,
@@ -216,4 +216,11 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("%q: the round trip returned %v, %+v, want the same schedule", data, err, again)
 		}
 	})
+}
+
+func TestReadSchedule_AcceptsWholeDurationsInFloatingPoint(t *testing.T) {
+	s, err := faults.ReadSchedule(strings.NewReader(`{"at_ms":1.5e3,"node":"n1","fault":"wall_shift","shift_ms":-2000.0,"duration_ms":3000.0}`))
+	if err != nil || len(s) != 1 || s[0].AtMillis != 1500 || s[0].ShiftMillis != -2000 || s[0].DurationMillis != 3000 {
+		t.Errorf("got %+v, %v, want one step at 1500 ms that shifts by -2000 ms for 3000 ms", s, err)
+	}
 }

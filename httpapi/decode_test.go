@@ -3,6 +3,8 @@ package httpapi
 import (
 	"bytes"
 	"encoding/json"
+	"math/big"
+	"strings"
 	"testing"
 	"time"
 	"unicode/utf8"
@@ -25,6 +27,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(` { "token" : 1 , "value" : "\u00e9\ud83d\ude00\n" , "holder" : "h" , "name":"jobs\/a","ttl_ms":100 } `))
 	f.Add([]byte(`{"name":"a","holder":"h","ttl_ms":86400000,"reclaim":false,"value":"","request_id":"r"}`))
 	f.Add([]byte(`{"name":"a","holder":"h","ttl_ms":100,"wait_ms":2000,"lock_delay_ms":300,"slots":4,"reclaim":true,"reclaim_token":7}`))
+	f.Add([]byte(`{"name":"a","holder":"h","ttl_ms":60000.0,"wait_ms":0.0,"lock_delay_ms":0.25E+3}`))
 	f.Add([]byte(`{"value":"v","token":7,"lease":"jobs/a"}`))
 	f.Add([]byte(`{"name":"a","token":7,"reason":"stuck since noon"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
@@ -86,7 +89,24 @@ func checkDecoded(t *testing.T, body []byte, err error, into any) (accepted bool
 	if !utf8.Valid(body) {
 		t.Errorf("%q: accepted, but is not valid UTF-8", body)
 	}
-	d := json.NewDecoder(bytes.NewReader(body))
+	// encoding/json reads an integer only from plain digits, so math/big rewrites the durations.
+	var fields map[string]any
+	generic := json.NewDecoder(bytes.NewReader(body))
+	generic.UseNumber()
+	if err := generic.Decode(&fields); err != nil || !json.Valid(body) {
+		t.Fatalf("%q: accepted, but is not valid JSON: %v", body, err)
+	}
+	for name, value := range fields {
+		if n, ok := value.(json.Number); ok && strings.HasSuffix(name, "_ms") {
+			if exact, ok := new(big.Rat).SetString(n.String()); ok {
+				fields[name] = json.Number(exact.RatString())
+			} else {
+				fields[name] = 0 // only 0 is within bounds with an exponent that big.Rat refuses
+			}
+		}
+	}
+	plain, _ := json.Marshal(fields) // an invalid number leaves plain empty, which fails below
+	d := json.NewDecoder(bytes.NewReader(plain))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
 		t.Errorf("%q: accepted, but encoding/json says %v", body, err)

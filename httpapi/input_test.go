@@ -42,11 +42,11 @@ func TestServer_RejectsInvalidRequests(t *testing.T) {
 	}
 }
 
-// ttl_ms and token must be integers within their bounds, written as plain digits. The error for any
-// other value states the bounds.
+// ttl_ms and token must be integers within their bounds. The error for any other value states
+// the bounds.
 func TestServer_RejectsInvalidNumbers(t *testing.T) {
 	numbers := []string{
-		`0`, `-0`, `-1`, `1.5`, `1000.0`, `1e3`, `1E3`, `1e300`, `-1e300`, `1e-3`, `"1000"`, `""`, `"x"`, `[1000]`, `{"ms":1000}`,
+		`0`, `-0`, `-1`, `1.5`, `1000.5`, `1000.0000000000000001`, `1e999999999`, `99.0`, `864000.01e2`, `1e300`, `-1e300`, `1e-3`, `"1000"`, `""`, `"x"`, `[1000]`, `{"ms":1000}`,
 		`18446744073709551616`, `99999999999999999999999999`, strings.Repeat("9", 5000), `0.1e1`,
 	}
 	ttls := append([]string{

@@ -36,7 +36,7 @@ func TestServer_Acquire_Wait(t *testing.T) {
 func TestServer_Acquire_Wait_OutOfBounds(t *testing.T) {
 	for field, most := range map[string]string{"wait_ms": "600000", "lock_delay_ms": "60000"} {
 		for _, value := range []string{
-			"null", "-1", "-0", "1.5", "1e3", `"10s"`, `"1000"`, "true", "[]", "{}",
+			"null", "-1", "-0", "1.5", "1e6", "-1.0", `"10s"`, `"1000"`, "true", "[]", "{}",
 			"600001", "9223372036854775807", "9223372036854775808", "18446744073709551616", "1e300",
 		} {
 			b := newFake()

@@ -84,9 +84,8 @@ func decodeLogLevel(body []byte) (wire.LogLevelRequest, error) {
 	var l wire.LogLevelRequest
 	err := strictjson.ReadObject(body, logLevelFields, func(r *strictjson.Reader, name string) (err error) {
 		if name == "for_ms" {
-			var n uint64
-			n, err = r.Uint(logLevelBounds)
-			l.ForMillis = int64(n)
+			d, err := decode.Millis(r, logLevelBounds)
+			l.ForMillis = d.Milliseconds()
 			return err
 		}
 		if l.Level, err = r.String(); err == nil && !slices.Contains(LogLevels, l.Level) {

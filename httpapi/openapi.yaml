@@ -15,6 +15,8 @@ info:
 
     * Requests and responses are JSON. Durations are whole milliseconds, in fields whose names end in `_ms`. Wall-clock
       times are only for people to read.
+    * A duration in a request body may have any notation of a whole number, such as `60000`, `60000.0` or `6e4`. Every
+      other integer must be in plain digits, because a token or a log index in floating point may have been rounded.
     * Requests are validated strictly. A field or parameter that is unknown, repeated, null, of the wrong type or out of
       bounds causes a 400 `invalid_argument` response that names it. The server never changes a value that a client has
       sent. It ignores the content type of a request. In a query, write a plus sign as `%2B` and a space as `%20`, because

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"leasehold/internal/jsonnumber"
 	"leasehold/utf8text"
 )
 
@@ -15,6 +16,12 @@ type Reader struct {
 	data  []byte
 	pos   int
 	field string // the member being read, "body" between members
+
+	lastNumber string // the text that the latest Uint or Int has consumed
+}
+
+func init() {
+	jsonnumber.Last = func(r jsonnumber.Reader) string { return r.(*Reader).lastNumber }
 }
 
 // Refuse returns a *[FieldError] about the member being read.
@@ -62,6 +69,7 @@ func number[N int64 | uint64](r *Reader, want func() string, parse func(string) 
 		r.pos++
 	}
 	text := string(r.data[start:r.pos])
+	r.lastNumber = text
 	if text == "" {
 		return 0, r.wrongType(want())
 	}
