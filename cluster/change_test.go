@@ -60,7 +60,7 @@ func TestRemove_MemberOfUncommittedChange_IsRemoved(t *testing.T) {
 	})
 }
 
-// One of three voters is down, and a spare (a nonvoter) crashes just before its promotion. With four
+// One of three voters is down, and a nonvoter crashes just before its promotion. With four
 // voters of which two are down, the cluster would lose its quorum.
 func TestPromote_SpareHasJustCrashed_StaysNonvoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -87,9 +87,9 @@ func TestPromote_SpareHasJustCrashed_StaysNonvoter(t *testing.T) {
 	})
 }
 
-// The member list never describes a nonvoter as a spare if the leader is about to promote it,
-// because scripts stop waiting for a promotion when they see that word.
-func TestMembers_AboutToBePromoted_IsNotASpare(t *testing.T) {
+// The member list never says that a nonvoter waits for a removal if the leader is about to promote it,
+// because "cluster add" would then stop waiting for the promotion.
+func TestMembers_AboutToBePromoted_DoesNotWaitForARemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
 		n1 := c.Leader()
@@ -100,8 +100,8 @@ func TestMembers_AboutToBePromoted_IsNotASpare(t *testing.T) {
 		}
 		c.Until("three nodes vote", func() bool {
 			m := n1.Members()
-			if len(m.Members) == 3 && strings.HasPrefix(m.Members[2].Waiting, "spare") {
-				t.Fatalf("n3 is called a spare: %+v", m.Members)
+			if len(m.Members) == 3 && strings.Contains(m.Members[2].Waiting, "replaces the next voter") {
+				t.Fatalf("n3 is said to wait for a removal: %+v", m.Members)
 			}
 			return m.Voters == 3
 		})

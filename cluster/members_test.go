@@ -48,7 +48,7 @@ func startAndAwaitFailure(t *testing.T, c *clustertest.Cluster, id string) error
 	return awaitFailure(t, n)
 }
 
-// A fourth node joins and remains a nonvoter (a spare) until a voter is removed. The removed node
+// A fourth node joins and remains a nonvoter until a voter is removed. The removed node
 // can rejoin only with an empty disk.
 func TestMembers_JoinAndReplace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestMembers_JoinAndReplace(t *testing.T) {
 		begun := time.Now()
 		c.Until("three nodes vote", func() bool { return strings.Count(suffrages(c.Leader()), " voter") == 3 })
 		if took := time.Since(begun); took > 5*time.Second {
-			t.Errorf("the spare took %v to become a voter, want at most 5s", took)
+			t.Errorf("the nonvoter took %v to become a voter, want at most 5s", took)
 		}
 		mustRenew(t, c.Leader(), "a", g)
 

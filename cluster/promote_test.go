@@ -151,7 +151,7 @@ func TestReady_NewNode_WaitsForItsVote(t *testing.T) {
 			} else {
 				c.Add("n2")
 				n2 := c.Start("n2")
-				c.Until("the only spare is ready", func() bool { return n2.Ready() == nil })
+				c.Until("the only nonvoter is ready", func() bool { return n2.Ready() == nil })
 			}
 			c.Add("n4")
 			c.Delay("n1", "n4", 100*time.Millisecond)

@@ -192,7 +192,7 @@ func TestCluster_Members(t *testing.T) {
 	c.do(t, "replace", "n2").expect(t, 1, "n2 was not replaced", "n2/thesis.txt")
 	c.do(t, "remove", "n2").expect(t, 0, "n2 was kept because it contains other files", "removed n2", "4 voters, 4 reachable")
 	c.do(t, "remove", "leader").expect(t, 0, "3 voters, 3 reachable")
-	c.do(t, "add").expect(t, 0, "spare: replaces the next voter", "3 voters, 3 reachable")
+	c.do(t, "add").expect(t, 0, "  replaces the next voter", "3 voters, 3 reachable")
 	c.do(t, "remove", "n2").expect(t, 1, "the nodes are n1 n3 n4 n5")
 	c.do(t, "kill", "n5").expect(t, 0)
 	c.do(t, "replace", "n5").expect(t, 0, "n5 starts at ", "3 voters, 3 reachable")

@@ -18,7 +18,7 @@ import (
 //	voters now   ready nonvoters   result
 //	2 or 4       1                 3 or 5 voters
 //	1 or 3       2                 3 or 5 voters; the two are promoted one right after the other
-//	1, 3 or 5    1                 no change; this spare replaces the next voter that is removed
+//	1, 3 or 5    1                 no change; the nonvoter replaces the next voter that is removed
 //
 // In the second row, the majority grows, so the nonvoters must have kept up with the log for a while.
 // In the first row, the majority keeps its size, so a voter that is behind is better than none.
@@ -102,5 +102,5 @@ func (m *Manager) WhyNotVoter(s raft.Server) string {
 	case !m.isReady(s, len(replica.VotersOf(n.Servers()))), next != nil && slices.Contains(next.Needs, s):
 		return "has caught up, and becomes a voter in a moment if one is needed"
 	}
-	return "spare: replaces the next voter that is removed"
+	return "replaces the next voter that is removed"
 }
