@@ -76,6 +76,20 @@ func TestGrade_PrintsLabsAndTotals(t *testing.T) {
 	}
 }
 
+// Release 57b1ea73 wrote this result. Its third question and its choices are no longer in the lab.
+const earlierLab = `{"lab":"15-lost-disk","protection":true,"verdict":"passed","conclusion":"A node that has lost its disk is a new member, even if it has the same node ID.","took_ms":15587,"at":"2027-01-02T07:06:25Z","evidence":{"entries that n1 lacks, alice's lease among them":31},
+	"guesses":[{"question":"n3 restarts with an empty disk, so two of the three nodes are running. Bob then requests alice's lease. What does he get?","guess":"He gets an error, because the cluster cannot elect a leader.","right":true},
+	{"question":"The operator wants to remove n3, but makes a typo and removes the healthy follower. What happens?","guess":"The leader refuses to remove the follower, and nothing changes.","right":true},
+	{"question":"Once the old n3 is removed, the process with the empty disk joins as a new member. When does it get a vote?","guess":"It gets a vote immediately, because the cluster needs a third voter.","right":false},
+	{"question":"A fourth node joins the cluster. How many node failures can the cluster then tolerate at the same time?","guess":"It can tolerate one failure, as before.","right":true}]}`
+
+func TestGrade_QuestionHasChanged_CountsThePredictionsAsRecorded(t *testing.T) {
+	rows, stderr := gradeAsCSV(t, 0, results(t, "alice", map[string]string{"labs/15-lost-disk.json": earlierLab}))
+	if got, want := strings.Join(rows[0], ","), "alice,1,3,4,"; !strings.HasPrefix(got, want) || rows[0][problemsColumn] != "" || stderr != "" {
+		t.Errorf("got the row %q and stderr %q, want a row that begins with %q, and no problem", got, stderr, want)
+	}
+}
+
 // gradeAsCSV returns the rows after the header.
 func gradeAsCSV(t *testing.T, code int, args ...string) (rows [][]string, stderr string) {
 	t.Helper()

@@ -109,10 +109,10 @@ reveal "Only $leader and $lost would remain, and a majority of two nodes is two.
   "nothing, not even the removal of $lost. Raft itself allows this change, but leasehold adds a check."
 
 chapter "Remove the right node"
-predict "Once the old $lost is removed, the process with the empty disk joins as a new member. When does it get a vote?" \
-  "*It gets a vote after it has caught up with the log." \
-  "It gets a vote immediately, because the cluster needs a third voter." \
-  "It gets a vote when the next election begins."
+predict "Once the old $lost is removed, the process with the empty disk joins as a new member. What does the leader wait for before it gives that member a vote?" \
+  "It waits until the member has kept up with the log for a few seconds." \
+  "*It waits only until the member responds and accepts entries." \
+  "It waits until the next election begins."
 filter=wrap your_turn "Remove $lost from the members of the cluster." "bin/leasehold members remove NODE" \
   lost_is_removed "$binary" members remove "$lost"
 if [[ $(private_nodes) != *"$lost"* ]]; then
@@ -122,8 +122,9 @@ fi
 wait_until 60 votes "$lost" || not_as_expected "$lost" "a voter" "$("$binary" members)"
 filter=wrap must "$binary" members
 reveal "The new process had been trying to join all along. Once its node ID was free, it joined without a" \
-  "vote and received the log. The leader then promoted it to a voter. That is safe," \
-  "because no earlier entry or election has relied on this new member."
+  "vote. The leader did not require it to catch up, because a majority of three voters is two, the same" \
+  "as a majority of two voters. Even a third voter that is behind is therefore better than none. Its" \
+  "vote is safe, because no earlier entry or election has relied on this new member."
 
 chapter "Add a fourth node"
 predict "A fourth node joins the cluster. How many node failures can the cluster then tolerate at the same time?" \
