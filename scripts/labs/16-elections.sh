@@ -63,23 +63,24 @@ if ! protected; then
   end_lab "With equal timeouts, a connected majority elected no leader in three terms. Nothing unsafe happened, but no client was served."
 fi
 
-n3_has_timed_out() { has_reached n3 3; }
+a_node_has_timed_out() { has_reached n1 3 || has_reached n2 3 || has_reached n3 3 || has_reached n4 3; }
 
 chapter "Break the tie"
-say "Raft chooses each timeout at random, so one of the candidates usually times out well before the other."
-your_turn "Make n3 time out first." "scripts/cluster.sh timeout NODE" \
-  n3_has_timed_out scripts/cluster.sh timeout n3
-await role n3 "leader 3"
+say "Raft chooses each timeout at random, so one node usually times out well before the others."
+your_turn "Make one of the nodes n1 to n4 time out first." "scripts/cluster.sh timeout NODE" \
+  a_node_has_timed_out scripts/cluster.sh timeout n3
+find_leader
+await role "$leader" "leader 3"
 drive start n5
 await terms $all "1 3 3"
 await commit_index $all 3
 show_logs
-say "In term 3, every node could vote again. Like every new leader, n3 has appended a no-op and a lead entry."
+say "In term 3, every node could vote again. Like every new leader, $leader has appended a no-op and a lead entry."
 
 chapter "A candidate with an old log"
 say "n5 is cut off, misses alice's grant, and times out."
 drive isolate n5
-acquire_on n3 jobs/report alice 200
+acquire_on "$leader" jobs/report alice 200
 token=$(got token)
 await terms n1,n2,n3,n4 "1 3 3 3"
 must scripts/cluster.sh timeout n5
@@ -87,7 +88,7 @@ await role n5 "candidate 4"
 show_logs
 predict "The network heals, and the requests of n5 arrive. Who is the leader afterwards?" \
   "n5 is, because it has the highest term." \
-  "n3 still is, because n5 lacks an entry." \
+  "$leader still is, because n5 lacks an entry." \
   "*Nobody is."
 your_turn "Reconnect n5." "scripts/cluster.sh heal ends the partition." \
   nothing_is_cut scripts/cluster.sh heal
@@ -96,7 +97,7 @@ await role n1,n2,n3,n4 "follower 4"
 await terms n5 "1 3 3"
 evidence "votes refused to the candidate with the old log" "$(refusers n5 4 | wc -w | tr -d ' ')" 4
 show_logs
-acquire_on n3 jobs/report bob 503
+acquire_on "$leader" jobs/report bob 503
 reveal "All four nodes refused n5, because their logs are more up to date. This election restriction protects" \
   "alice's grant. But every node adopts a higher term when it sees one, so the healthy leader stepped" \
   "down. Clients must now wait for another election:" ""

@@ -130,7 +130,8 @@ your_turn() {
   if [[ $1 == showing ]]; then runner=("${@:1:2}") && shift 2; fi
   solution=$(typed "$@")
   say "" "$bold$(fold -s -w 100 <<<"Your turn: $task")$plain"
-  [[ $yes ]] || say "Hint: $hint" "Type ? to see the whole command, or press Enter to have it typed for you."
+  [[ $yes ]] || say "Hint: $hint" "Type ? to see the whole command, or press Enter to have it typed for you." \
+    "You can also run other commands, but a change that the task does not ask for can end the lab."
   while :; do
     answer=''
     if ((++attempts > 20)); then # the input may be endless, as in `yes 1 | lab.sh`
