@@ -24,7 +24,7 @@ func (e *WipedError) Error() string {
 // FailoverWithin returns the probability that a majority of the voters notices the loss of its
 // leader, and thus starts an election, within d after the leader's last message.
 //
-// Deprecated: The result ignores fast failover. Use [Config.FailoverBound] for an upper bound, or
+// Deprecated: The result ignores fast failover. Use [Config.FailoverBound] for an estimate, or
 // measure with "leasehold stopwatch", whose source code also derives this formula.
 func FailoverWithin(d, heartbeatTimeout time.Duration, voters int) float64 {
 	x := min(max(float64(d)/float64(heartbeatTimeout)-1, 0), 2)

@@ -13,8 +13,8 @@ type Params struct {
 	// ClockMargin is the allowed difference between clock rates; 0.02 means 2%. A run that changes
 	// the rate of a leader's clock must add that change to the margin.
 	ClockMargin float64
-	// Failover is the longest time for which a cluster with a quorum may lack a serving leader: 3 ×
-	// heartbeat timeout + 1 s.
+	// Failover is the longest time for which a cluster with a quorum may lack a serving leader. It
+	// depends on the timeouts of the nodes; see "Time bounds" in docs/use/guarantees.md.
 	Failover time.Duration
 	// FailFast is the longest time that a request may take to fail if it cannot be served.
 	FailFast time.Duration
@@ -105,7 +105,7 @@ var properties = []Property{
 	{"P2", "one leader per term", "No term has two leaders.", false, checkLeaders},
 	{"P3", "token is the index", "A token is the index of the log entry that made the grant, and identifies exactly one grant.", false, checkTokens},
 	{"P4", "tokens in real time", "If one grant was acknowledged before another was requested, the first grant has the lower token.", false, checkTokenOrder},
-	{"P5", "linearizable", "The calls on a lease are linearizable: each takes effect at one instant between its request and its response.", true, checkLinearLog},
+	{"P5", "linearizable", "The calls on a lease are linearizable: each call that receives a result takes effect at one instant between its request and its response.", true, checkLinearLog},
 	{"P5b", "linearizable without the log", "The calls on a lease are linearizable, checked using only the responses that clients received.", false, checkLinearAnswers},
 	{"P6", "fenced registers", "A register rejects a write whose token is lower than a token it has accepted, and fenced updates are never lost.", false, checkRegisters},
 	{"P7", "one holder", "At each index a lease has at most one live token. A lease and its slots are never in use together, and slots that are held together have the same generation.", true, ruleOf("P7")},

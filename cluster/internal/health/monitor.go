@@ -18,7 +18,7 @@ import (
 // Config gives a [Monitor] its settings, and what it needs from package cluster.
 type Config struct {
 	HeartbeatTimeout time.Duration
-	FailoverBound    time.Duration // the longest time that a quorum needs to replace its leader
+	FailoverBound    time.Duration // the time that a quorum is allowed for replacing its leader; a failover can take longer
 	MaxRequestDelay  time.Duration // the longest time that [Monitor.DelayRequest] waits
 	Manual           bool          // whether the node runs in manual mode
 
