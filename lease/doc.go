@@ -52,9 +52,9 @@
 // # Determinism
 //
 // The table is a pure function of the log. This package reads no clock, uses no random numbers,
-// depends on no command-line flag and never iterates over a map. Nodes that have applied the same
-// entries therefore have identical tables. To check this, they compare a checksum of the table, the
-// state hash.
+// and depends neither on a command-line flag nor on the iteration order of a map. Nodes that have
+// applied the same entries therefore have identical tables. To check this, they compare a checksum
+// of the table, the state hash.
 //
 // Time enters only through commands. When the leader sees a deadline pass, it proposes an [Expire],
 // and the grant ends when that entry is applied. Likewise, the leader checks configurable limits
