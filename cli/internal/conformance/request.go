@@ -41,8 +41,9 @@ type request struct {
 func (r *request) parse(path string) {
 	type call struct {
 		wire.AcquireRequest
-		Token    uint64         `json:"token"`
-		Renewals []wire.Renewal `json:"renewals"`
+		WaitMillis float64        `json:"wait_ms"` // a node also accepts 1000.0
+		Token      uint64         `json:"token"`
+		Renewals   []wire.Renewal `json:"renewals"`
 	}
 	var body struct {
 		call
