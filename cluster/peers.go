@@ -114,6 +114,16 @@ func (p *peers) reachable() (ids []string, voters int) {
 	return ids, voters
 }
 
+// silentVoters returns the IDs of the voters that do not respond.
+func (p *peers) silentVoters() (ids []string) {
+	for _, s := range p.node.replica.Servers() {
+		if id := replica.NodeID(s.ID); s.Suffrage == raft.Voter && !p.responds(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // status lists the peers, sorted by ID.
 func (p *peers) status() []PeerStatus {
 	p.mu.Lock()

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -31,6 +32,21 @@ func TestIsApplied(t *testing.T) {
 	} {
 		if got := isApplied(test.index, test.applied, log); got != test.want {
 			t.Errorf("with the state machine at index %d, isApplied(%d) = %v, want %v", test.applied, test.index, got, test.want)
+		}
+	}
+}
+
+func TestWhyBehind_NamesTheMissingStep(t *testing.T) {
+	for _, test := range []struct {
+		stored, committed uint64
+		want              string
+	}{
+		{3, 3, "its log ends at index 3"},
+		{4, 3, "stores entry 4, but does not know it to be committed"},
+		{5, 4, "it has applied index 3"},
+	} {
+		if got := whyBehind(4, test.stored, test.committed, 3); !strings.Contains(got.Error(), test.want) {
+			t.Errorf("with entry %d stored and entry %d committed, got %q, want %q", test.stored, test.committed, got, test.want)
 		}
 	}
 }

@@ -121,7 +121,7 @@ func (n *Node) Ready() error {
 	case leader.ID == "":
 		return n.noQuorumError()
 	case !n.peers.contact(leader.ID).IsReachable():
-		return fmt.Errorf("the leader, %s, does not respond at %s", leader.ID, leader.Address)
+		return fmt.Errorf("this node follows %s, which does not respond at %s", leader.ID, leader.Address)
 	}
 	// A follower cannot tell by itself how far behind it is. So it uses the last index that the
 	// leader reported one probe ago. Even under load, a follower should have applied that index by
@@ -131,12 +131,24 @@ func (n *Node) Ready() error {
 		return fmt.Errorf("this node has not yet learned the last log index of the leader, %s", leader.ID)
 	}
 	if applied := n.Applied().Index; n.raft.AppliedIndex() < leaderIndex || !isApplied(leaderIndex, applied, n.replica.Stores.Log) {
-		return fmt.Errorf("this node is catching up: it has applied index %d, and the leader was at index %d", applied, leaderIndex)
+		return whyBehind(leaderIndex, n.shim.StoredIndex(), n.raft.CommitIndex(), applied)
 	}
 	if n.members.AwaitsVote() { // An operator who waits for readiness must not stop the next node yet.
 		return errors.New("this node is waiting to become a voter")
 	}
 	return nil
+}
+
+// whyBehind names the step that a follower lacks for the entry at leaderIndex: storing it, learning
+// that it is committed, or applying it.
+func whyBehind(leaderIndex, stored, committed, applied uint64) error {
+	switch {
+	case stored < leaderIndex:
+		return fmt.Errorf("this node is behind: its log ends at index %d, and the leader was at index %d", stored, leaderIndex)
+	case committed < leaderIndex:
+		return fmt.Errorf("this node stores entry %d, but does not know it to be committed", leaderIndex)
+	}
+	return fmt.Errorf("this node is catching up: it has applied index %d, and the leader was at index %d", applied, leaderIndex)
 }
 
 // isApplied reports whether the state machine has applied all commands up to index. The parameter

@@ -2146,7 +2146,7 @@ components:
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
         leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: Null while no leader is known.}
         voters: {$ref: '#/components/schemas/Count'}
-        majority: {$ref: '#/components/schemas/Count', description: 'The number of voters that form a quorum. If fewer voters respond, no lease can be granted.'}
+        majority: {$ref: '#/components/schemas/Count', description: 'The number of voters that form a quorum. A node that reaches fewer voters cannot lead, but a quorum may exist without it.'}
         members: {type: array, items: {$ref: '#/components/schemas/Member'}}
     Member:
       type: object
@@ -2308,7 +2308,7 @@ components:
       type: string
       description: The error code, which programs should use to tell errors apart.
       oneOf:
-        - {const: not_leader, description: Another node is the leader. Send the request to that node.}
+        - {const: not_leader, description: This node follows another node. Send the request to that node.}
         - {const: invalid_argument, description: A field is invalid. Correct it.}
         - {const: tls_required, description: The node requires TLS. Use https.}
         - {const: unauthenticated, description: The API key is missing or unknown. Send a valid key.}
@@ -2335,7 +2335,7 @@ components:
         - {const: too_many_registers, description: The server has reached its limit of registers. Write to an existing register.}
         - {const: quota_exceeded, description: The request would grow the state beyond its quota. Retry later.}
         - {const: internal, description: The request failed because of a bug or a failing disk. The node's log has the details.}
-        - {const: no_leader, description: 'An election is in progress, or a redirect led to a node that is not the leader. Retry the request.'}
+        - {const: no_leader, description: 'This node knows no leader that serves requests, or a redirect led to a node that is not the leader. Retry the request.'}
         - {const: no_quorum, description: This node cannot reach a quorum. Retry on another node.}
         - {const: transferring, description: Leadership is being transferred. Retry the request.}
         - {const: overloaded, description: The node receives more work than it can do. Retry on the same node after retry_after_ms.}

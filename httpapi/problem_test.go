@@ -251,6 +251,21 @@ func TestServer_Redirect(t *testing.T) {
 	}
 }
 
+func TestServer_Redirect_SaysWhetherTheLeaderResponds(t *testing.T) {
+	for reachable, want := range map[bool]string{
+		true:  "this node follows n2 at h2:2; ",
+		false: "this node follows n2 at h2:2, which does not respond to it",
+	} {
+		b, leader := newFake(), cluster.Peer{ID: "n2", Address: "h2:2"}
+		b.err = &cluster.NotLeader{Leader: leader}
+		b.members.Members = []cluster.MemberStatus{{Member: cluster.Member{Peer: leader}, Reachable: reachable}}
+		w := do(t, newServer(t, b), "GET", "/v1/leases/a", "")
+		if p := problemIn(t, w); w.Code != 307 || w.Header().Get("Location") == "" || !strings.HasPrefix(p.Detail, want) {
+			t.Errorf("with reachable=%v, got %d %q; want a redirect that begins with %q", reachable, w.Code, p.Detail, want)
+		}
+	}
+}
+
 func TestServer_Redirect_EscapesAnIPv6Zone(t *testing.T) {
 	b := newFake()
 	b.err = &cluster.NotLeader{Leader: cluster.Peer{ID: "n2", Address: "[fe80::1%eth0]:8001"}}

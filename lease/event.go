@@ -127,7 +127,11 @@ func (e Event) Why() string {
 		}
 		return fmt.Sprintf("token %d is live; the request waits in the queue", e.Other)
 	case KindAbandoned:
-		return fmt.Sprintf("%s left the queue that it joined at index %d: %s", e.Holder, e.Place, e.Reason)
+		why := e.Reason
+		if why == string(WaitOver) { // The leader stores this reason after a disconnect too.
+			why = "its wait ran out, or its client went away"
+		}
+		return fmt.Sprintf("%s left the queue that it joined at index %d: %s", e.Holder, e.Place, why)
 	case KindCooling:
 		return fmt.Sprintf("token %d has a lock delay, so the lease cannot be granted for %v", e.Token, e.Delay)
 	case KindReopened:

@@ -36,7 +36,7 @@ func TestEvent_Why(t *testing.T) {
 		{with(event(lease.KindRevoked, 0), func(e *lease.Event) { e.Reason = "it hangs" }), "an operator revoked token 3 of alice: it hangs"},
 		{placed(event(lease.KindQueued, 5)), "token 5 is live; the request waits in the queue"},
 		{placed(event(lease.KindQueued, 0)), "the lease is cooling; the request waits in the queue"},
-		{with(placed(event(lease.KindAbandoned, 0)), func(e *lease.Event) { e.Reason = string(lease.WaitOver) }), "alice left the queue that it joined at index 6: its wait was over"},
+		{with(placed(event(lease.KindAbandoned, 0)), func(e *lease.Event) { e.Reason = string(lease.WaitOver) }), "alice left the queue that it joined at index 6: its wait ran out, or its client went away"},
 		{with(placed(event(lease.KindAbandoned, 0)), func(e *lease.Event) { e.Reason = string(lease.ClientGone) }), "alice left the queue that it joined at index 6: its client closed the connection"},
 		{with(placed(event(lease.KindAbandoned, 0)), func(e *lease.Event) { e.Reason = string(lease.NotBack) }), "alice left the queue that it joined at index 6: its client did not come back"},
 		{with(event(lease.KindCooling, 0), func(e *lease.Event) { e.Delay = 1500 * time.Millisecond }), "token 3 has a lock delay, so the lease cannot be granted for 1.5s"},
