@@ -112,13 +112,16 @@ func lastGrant(l wire.Last, now time.Time) string {
 
 // staleness describes how far out of date a stale read may be.
 func staleness(s wire.StaleRead) string {
-	leader := "no leader is known"
+	belief := "the node knows no leader"
 	if s.Leader != nil {
-		leader = "the leader is " + s.Leader.ID
+		belief = fmt.Sprintf("the node believes that %s leads, but has not checked that", s.Leader.ID)
 	}
-	contact := "no contact with a leader yet"
-	if s.LastContactMillis != nil {
-		contact = "last contact " + span(time.Duration(*s.LastContactMillis)*time.Millisecond) + " ago"
+	text := fmt.Sprintf("applied up to index %d; %s", s.AppliedIndex, belief)
+	switch ms := s.LastContactMillis; {
+	case ms == nil:
+		text += "; no contact with a leader yet"
+	case *ms > 0: // A leader reports 0 even if it has been replaced.
+		text += "; last contact " + span(time.Duration(*ms)*time.Millisecond) + " ago"
 	}
-	return fmt.Sprintf("applied up to index %d; %s, %s", s.AppliedIndex, leader, contact)
+	return text
 }

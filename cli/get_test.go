@@ -20,7 +20,7 @@ func TestRun_Get_Stale_SaysHowOld(t *testing.T) {
 			Stale: true, AppliedIndex: 40, Leader: &wire.Node{ID: "n2"}, LastContactMillis: new(int64(65_000)),
 		}})
 	})
-	run(t, server, "get", "a", "--stale").expect(t, exitDone, "applied up to index 40; the leader is n2, last contact 1m5s ago", "")
+	run(t, server, "get", "a", "--stale").expect(t, exitDone, "applied up to index 40; the node believes that n2 leads, but has not checked that; last contact 1m5s ago", "")
 	run(t, server, "get", "a", "--stale", "--json").expect(t, exitDone, `"stale":true`, "")
 }
 
@@ -68,4 +68,16 @@ func TestRun_CoolingLease(t *testing.T) {
 	cooling.Last = &wire.Last{Token: 12, Index: 18, At: at(150 * time.Minute)}
 	run(t, server, "get", "jobs/a").expect(t, exitDone, "reopens  in ?: a", "")
 	run(t, server, "get", "jobs/a").expect(t, exitDone, "last     token 12 ended 2h30m ago at index 18\n", "")
+}
+
+func TestStaleness_PresentsTheLeaderAsABelief(t *testing.T) {
+	for want, s := range map[string]wire.StaleRead{
+		"the node knows no leader; no contact with a leader yet":    {},
+		"the node knows no leader; last contact 2s ago":             {LastContactMillis: new(int64(2000))},
+		"the node believes that n1 leads, but has not checked that": {Leader: &wire.Node{ID: "n1"}, LastContactMillis: new(int64(0))},
+	} {
+		if got := staleness(s); got != "applied up to index 0; "+want {
+			t.Errorf("got %q, want it to end with %q", got, want)
+		}
+	}
 }

@@ -167,7 +167,7 @@ func (p *program) faultToleranceNote(c wire.Cluster, nodes []node) string {
 	text += fmt.Sprintf(", a majority is %d: ", c.Majority)
 	switch spare := reachable - c.Majority; {
 	case spare < 0:
-		return text + "no lease can be granted until more voters are reachable"
+		return text + "the node that responded has no quorum; if a majority is connected elsewhere, it can still grant and expire leases"
 	case spare == 0:
 		text += "one more failure stops the cluster"
 	case spare == 1:

@@ -2,12 +2,14 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/client"
 	"leasehold/httpapi/wire"
 )
 
@@ -52,11 +54,12 @@ func (p *program) status(c *urfave.Context, a *access) error {
 	}
 	defer cl.Close()
 	nodes := p.surveyNodes(c.Context, a, cl)
-	print := p.printNodes
 	if a.json {
-		print = p.printNodesJSON
+		err = p.printNodesJSON(nodes)
+	} else {
+		err = p.printNodes(nodes, quorumNotes(nodes, membersUnlessLed(c.Context, cl, nodes)))
 	}
-	if err := print(nodes); err != nil {
+	if err != nil {
 		return err
 	}
 	for _, n := range nodes {
@@ -86,10 +89,43 @@ func checkOneLife(nodes []node) error {
 	return nil
 }
 
-func (p *program) printNodes(nodes []node) error {
+// membersUnlessLed requests the members, because a status does not say which peers are voters. It
+// returns no members if no node has responded, or if a node knows a leader. Outside manual mode, a
+// leader without a quorum soon steps down.
+func membersUnlessLed(ctx context.Context, cl *client.API, nodes []node) (members wire.Cluster) {
+	responds := func(n node) bool { return n.err == nil }
+	isLed := func(n node) bool { return n.status.Leader != nil && !n.status.Manual }
+	if slices.ContainsFunc(nodes, responds) && !slices.ContainsFunc(nodes, isLed) {
+		ctx, cancel := context.WithTimeout(ctx, client.DefaultTryTimeout)
+		defer cancel()
+		members, _ = cl.Cluster(ctx) // the table is useful without the members
+	}
+	return members
+}
+
+// quorumNotes returns a note if none of the nodes that have responded reaches a majority of the voters.
+func quorumNotes(nodes []node, c wire.Cluster) []string {
+	most := 0
+	for _, n := range nodes {
+		reached := 0
+		for _, m := range c.Members {
+			reaches := func(peer wire.PeerStatus) bool { return peer.ID == m.ID && peer.Reachable }
+			if m.Suffrage == "voter" && (m.ID == n.status.ID || slices.ContainsFunc(n.status.Peers, reaches)) {
+				reached++
+			}
+		}
+		most = max(most, reached)
+	}
+	if most >= c.Majority {
+		return nil
+	}
+	return []string{fmt.Sprintf("the nodes that responded have no quorum: each reaches at most %d of %d voters, but a majority is %d", most, c.Voters, c.Majority)}
+}
+
+// printNodes prints a table of the nodes. The given notes come first below it.
+func (p *program) printNodes(nodes []node, notes []string) error {
 	t := newTable(p.stdout)
 	t.row("ID", "ADDRESS", "ROLE", "TERM", "LEADER", "COMMIT", "APPLIED", "SNAPSHOT", "HASH", "LAST CONTACT", "LEASES")
-	var notes []string
 	for _, n := range nodes {
 		id := cmp.Or(n.ID, "?")
 		if n.err != nil {

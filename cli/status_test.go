@@ -141,3 +141,21 @@ func TestRun_Status_JSON_HasUnreachableNodesToo(t *testing.T) {
 	run(t, gone, "status", "--json").expect(t, exitUnavailable,
 		`{"address":"`+gone+`","role":"unreachable","detail":"`+gone+`: connection refused"}`, "")
 }
+
+func TestQuorumNotes_CountOnlyVoters(t *testing.T) {
+	members := wire.Cluster{Voters: 3, Majority: 2}
+	for id, suffrage := range map[string]string{"n1": "voter", "n2": "voter", "n3": "voter", "n4": "nonvoter"} {
+		members.Members = append(members.Members, wire.Member{Node: wire.Node{ID: id}, Suffrage: suffrage})
+	}
+	const none = "the nodes that responded have no quorum: each reaches at most 1 of 3 voters, but a majority is 2"
+	for _, test := range []struct{ self, peer, want string }{{"n1", "n2", ""}, {"n1", "n4", none}, {"n4", "n1", none}} {
+		peers := []wire.PeerStatus{{Node: wire.Node{ID: test.peer}, Reachable: true}, {Node: wire.Node{ID: "n3"}}}
+		nodes := []node{{status: wire.Status{ID: test.self, Peers: peers}}}
+		if got := strings.Join(quorumNotes(nodes, members), ""); got != test.want {
+			t.Errorf("if %s reaches %s, the note is %q, want %q", test.self, test.peer, got, test.want)
+		}
+		if got := quorumNotes(nodes, wire.Cluster{}); got != nil {
+			t.Errorf("without the members, got %q, want no note", got)
+		}
+	}
+}

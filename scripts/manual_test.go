@@ -87,6 +87,30 @@ func TestManual_CommandsSayWhyTheClusterDoesNotServe(t *testing.T) {
 	get().expect(t, 125, "start them with")
 }
 
+func TestManual_AdviceCountsVotersAndNamesAMissingQuorum(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
+	c := newCluster(t)
+	c.do(t, "start", "--manual").expect(t, 0)
+	c.elect(t, "n1", "n2", "n3")
+	c.do(t, "add").expect(t, 0)
+	c.do(t, "timeout", "n2").expect(t, 0, "; n4 is not a voter")
+	c.do(t, "pause", "n1").expect(t, 0)
+	const noQuorum = "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2 (n4 is not a voter)"
+	for _, command := range []string{"kill n2", "status", "timeout n3"} {
+		r := c.do(t, strings.Fields(command)...)
+		r.expect(t, 0, noQuorum, "cluster.sh resume n1", "cluster.sh start n2")
+		if strings.Contains(r.text, "cluster.sh timeout") {
+			t.Errorf("%q advises an election that nobody can win:\n%s", command, r.text)
+		}
+	}
+	await(t, "n3 to report that it has no quorum", func() bool {
+		r := c.run(t, program, "get", "--server", c.status(t, "n3").Address, "--no-discovery", "--timeout", "1s", "jobs/a")
+		return strings.Contains(r.text, "no_quorum") && !strings.Contains(r.text, "starts an election")
+	})
+}
+
 func TestManual_MembersCanChangeWhileThereIsALeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")

@@ -57,7 +57,8 @@ func (c *cluster) timeout(word string) error {
 	term := election.Term
 	c.printf("%s has timed out, and asks for votes in term %d", node, term)
 	status, responds := c.settle()[node]
-	c.reportVotes(node, term)
+	s := c.survey()
+	c.reportVotes(node, term, s.voters)
 	switch {
 	case !responds:
 		c.printf("%s does not respond; check the nodes with: %s", node, c.command("status"))
@@ -67,6 +68,8 @@ func (c *cluster) timeout(word string) error {
 		c.printf("%s is the leader of term %d", node, term)
 	case status.Leader != nil:
 		c.printf("%s has lost, and follows %s in term %d", node, status.Leader.ID, term)
+	case s.voters.has(node) && !s.connected().has(node):
+		c.printf("%s cannot reach a majority, and remains a candidate; %s", node, cmp.Or(c.noQuorumAdvice(s), "check the nodes with: "+c.command("status")))
 	default:
 		c.printf("%s has no majority so far, and remains a candidate; start another election with: %s", node, c.command("timeout NODE"))
 	}
@@ -74,9 +77,9 @@ func (c *cluster) timeout(word string) error {
 }
 
 // reportVotes prints the responses that a candidate has received in a term.
-func (c *cluster) reportVotes(node string, term uint64) {
+func (c *cluster) reportVotes(node string, term uint64, voters nodeList) {
 	var trace wire.Trace
-	if c.request(http.MethodGet, node, "/v1/trace?limit=20000", &trace) != nil {
+	if len(voters) == 0 || c.request(http.MethodGet, node, "/v1/trace?limit=20000", &trace) != nil {
 		return
 	}
 	const granted, refused, missing = "granted by", "refused by", "no response from"
@@ -90,9 +93,12 @@ func (c *cluster) reportVotes(node string, term uint64) {
 	}
 	var parts []string
 	for _, vote := range []string{granted, refused, missing} {
-		if voters := c.nodes.where(func(voter string) bool { return cmp.Or(votes[voter], missing) == vote }); len(voters) > 0 {
-			parts = append(parts, vote+" "+voters.String())
+		if nodes := voters.where(func(voter string) bool { return cmp.Or(votes[voter], missing) == vote }); len(nodes) > 0 {
+			parts = append(parts, vote+" "+nodes.String())
 		}
+	}
+	for _, other := range c.nodes.without(voters...) {
+		parts = append(parts, other+" is not a voter")
 	}
 	c.printf("votes: %s", strings.Join(parts, "; "))
 }
@@ -189,27 +195,8 @@ func (c *cluster) settle() (statuses map[string]wire.Status) {
 	return statuses
 }
 
-// noLeaderAdvice says what to do about a cluster that has no leader.
-func (c *cluster) noLeaderAdvice() string {
-	if nodes := c.processes().running(); c.is(manual) && len(nodes) > 0 {
-		return "start an election, for example with: " + c.command("timeout "+nodes[0])
-	}
-	return "check the nodes with: " + c.command("status")
-}
-
-// reportNoLeader says how to elect a leader, if a cluster in manual mode has none.
-func (c *cluster) reportNoLeader() {
-	if !c.is(manual) {
-		return
-	}
-	statuses := slices.Collect(maps.Values(c.statuses(c.processes().running())))
-	if len(statuses) > 0 && !slices.ContainsFunc(statuses, func(s wire.Status) bool { return s.Role == "leader" }) {
-		c.printf("no running node is the leader; %s", c.noLeaderAdvice())
-	}
-}
-
-// request sends a request without a body to a node, and decodes the response. It serves the routes of lab
-// mode for which package client has no method.
+// request sends a request without a body to a node, and decodes the response. It serves the routes that
+// package client cannot request from a chosen node.
 func (c *cluster) request(method, node, path string, response any) error {
 	ctx, cancel := context.WithTimeout(c.ctx, 15*time.Second)
 	defer cancel()

@@ -96,7 +96,7 @@ func (c *cluster) takeOut(node string) error {
 	if c.is(manual) { // the removal needs a leader to its end, and no election would supply one
 		switch c.leader() {
 		case "":
-			return failf("nothing was deleted, because the cluster has no leader; %s", c.noLeaderAdvice())
+			return failf("nothing was deleted, because the cluster has no leader; %s", c.noLeaderAdvice(c.survey()))
 		case node:
 			return failf("nothing was deleted, because %s is the leader; first elect another node with: %s", node, c.command("timeout follower"))
 		}

@@ -110,7 +110,6 @@ func (c *cluster) reportModes() {
 		if c.is(slow) {
 			c.printf("slow mode takes effect when manual mode is turned off")
 		}
-		c.reportNoLeader()
 	case c.is(slow):
 		c.printf("slow mode is on: the election timeout is at least %s; turn it off with: %s", slowTimeout, c.command("restart --no-slow"))
 	}

@@ -231,10 +231,7 @@ func (c *cluster) partition(args []string) error {
 			return failf("the network was not partitioned, because %s cannot inject faults: %s", node, reason(err))
 		}
 		for _, peer := range append(c.nodes.without(node).without(split.opposite(node)...), faults.Clients) {
-			cutsPeer := func(f wire.Fault) bool {
-				return f.Kind == faults.Cut && (f.Touches(peer, faults.In) || f.Touches(peer, faults.Out))
-			}
-			if slices.ContainsFunc(active, cutsPeer) {
+			if slices.ContainsFunc(active, func(f wire.Fault) bool { return isCutTo(peer, f) }) {
 				ended = append(ended, min(node, peer)+"-"+max(node, peer))
 			}
 		}

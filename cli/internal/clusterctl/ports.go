@@ -26,6 +26,8 @@ type Servers struct {
 	Advice string
 	// RefusalAdvice says what to do if a node responds but cannot serve. It is empty without a local cluster.
 	RefusalAdvice string
+	// ElectionAdvice precedes RefusalAdvice if that node lacks only a leader. It is empty in automatic mode.
+	ElectionAdvice string
 }
 
 // DefaultServers returns the nodes of the cluster that "leasehold cluster" would control. If there is no
@@ -43,10 +45,10 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 		found, _ = c.readSize() // an unrelated file with that name must not keep a command from working
 	}
 	if found {
-		s.Advice = fmt.Sprintf(`the nodes of the cluster in %s were tried; start them with "%s"`, c.dir, c.command("start"))
+		s.Advice = fmt.Sprintf(`no node of the cluster in %s served the request in time; to see why, run "%s"`, c.dir, c.command("status"))
 		s.RefusalAdvice = fmt.Sprintf(`to see the nodes and the faults of the cluster, run "%s"`, c.command("status"))
 		if c.is(manual) {
-			s.RefusalAdvice = fmt.Sprintf(`in manual mode, only "%s" starts an election; %s`, c.command("timeout NODE"), s.RefusalAdvice)
+			s.ElectionAdvice = fmt.Sprintf(`in manual mode, only "%s" starts an election; `, c.command("timeout NODE"))
 		}
 	} else {
 		s.Advice = fmt.Sprintf(`the default servers were tried; if no cluster is running, start one with "%s"`, c.command("start"))
@@ -55,10 +57,14 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 		}
 	}
 	s.Addresses = c.addresses(c.nodes)
-	if found && len(c.recordedProcesses(c.nodes)) == len(c.nodes) {
+	recorded := len(c.recordedProcesses(c.nodes))
+	if found && recorded == len(c.nodes) {
 		return s // searching all processes takes time
 	}
 	others := machine()
+	if found && recorded == 0 && !slices.ContainsFunc(others, c.owns) {
+		s.Advice = fmt.Sprintf(`the nodes of the cluster in %s are not running; start them with "%s"`, c.dir, c.command("start"))
+	}
 	for _, address := range s.Addresses {
 		i := slices.IndexFunc(others, func(p nodeProcess) bool { return p.address == address && p.isLocal() && !c.owns(p) })
 		if i < 0 {

@@ -45,3 +45,20 @@ func TestDefaultServers_KeepTheClustersOfOneMachineApart(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultServers_AdviseStartingOnlyIfNoNodeIsLive(t *testing.T) {
+	d := directory{}
+	d.dir, _ = canonical(t.TempDir())
+	if err := d.write("size", "3 8000"); err != nil {
+		t.Fatal(err)
+	}
+	for want, machine := range map[string][]nodeProcess{
+		"are not running; start them":                    nil,
+		"served the request in time; to see why, run \"": {{Info: process.Info{Paused: true}, id: "n1", data: d.path("n1")}},
+	} {
+		c := cluster{Options: Options{Getenv: func(name string) string { return map[string]string{directoryVariable: d.dir}[name] }}}
+		if got := c.defaultServers(func() []nodeProcess { return machine }).Advice; !strings.Contains(got, want) {
+			t.Errorf("with %d live nodes, the advice is %q, want %q", len(machine), got, want)
+		}
+	}
+}

@@ -62,7 +62,7 @@ func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 	case lostData != "":
 		return failf("%sThe node reports: %s", c.lostDataAdvice(c.statuses(c.processes().running())), lostData)
 	case !decided:
-		c.printNodes(c.Stderr, c.processes())
+		c.printNodes(c.Stderr, c.survey())
 		return failf("the cluster is not ready after %.0f seconds. The nodes are still running; see their logs in %s", limit.Seconds(), c.path("n?.log"))
 	case isManual:
 		c.settle()
@@ -77,6 +77,7 @@ func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 	}
 	c.reportFaults()
 	c.reportModes()
+	c.reportNoLeader()
 	c.reportWebUI("the web UI is at")
 	c.reportPorts()
 	return nil
@@ -122,7 +123,7 @@ func (c *cluster) failedStart() error {
 	if leader := c.leader(); leader != "" {
 		return failf("%s%s is the leader, so the cluster is available without %s.", message, leader, exited)
 	}
-	return failf("%sthere is no leader, so no lease can be granted; %s", message, c.noLeaderAdvice())
+	return failf("%snone of them reports that it is the leader; %s", message, c.noLeaderAdvice(c.survey()))
 }
 
 func (c *cluster) whyExited(node string) plain.Lines {

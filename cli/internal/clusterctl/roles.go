@@ -121,7 +121,7 @@ func (c *cluster) resolve(words []string) (nodeList, error) {
 	if chosen.has("leader") {
 		leader := c.awaitLeader()
 		if leader == "" {
-			return nil, failf("the cluster has no leader at the moment; %s", c.noLeaderAdvice())
+			return nil, failf("the cluster has no leader at the moment; %s", c.noLeaderAdvice(c.survey()))
 		}
 		chosen = append(chosen, leader)
 	}

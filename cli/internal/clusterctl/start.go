@@ -224,7 +224,11 @@ func (c *cluster) startNodes(nodes nodeList) error {
 			return c.failedStart()
 		}
 		c.reportFastFailover()
-		c.printf("only %d of %d nodes are running; a leader can be elected once a majority is running", count, len(c.nodes))
+		if s := c.survey(); len(s.voters) > 0 {
+			c.printf("%s", cmp.Or(c.noQuorumAdvice(s), s.countVoters()))
+		} else {
+			c.printf("%d of %d nodes are running; a leader needs a majority of the voters", count, len(c.nodes))
+		}
 		c.reportFaults()
 		return nil
 	}

@@ -21,8 +21,8 @@ type Summary struct {
 	Fast         int     `json:"fast_failovers,omitempty"`
 	FastMedian   float64 `json:"fast_median_ms,omitempty"`
 	TimersMedian float64 `json:"timers_median_ms,omitempty"`
-	// Bound is the failover time that docs/use/guarantees.md guarantees. Beyond is the number of
-	// outages that took longer.
+	// Bound is [cluster.Config.FailoverBound], which a failover may exceed if the election timeout is
+	// above 500 ms. Beyond is the number of outages that took longer.
 	Bound  int64 `json:"bound_ms"`
 	Beyond int   `json:"beyond_bound"`
 	// Unended is the length of the gap that was still open when the measurement ended. It is 0 if

@@ -1,0 +1,116 @@
+package clusterctl
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"leasehold/faults"
+	"leasehold/httpapi/wire"
+)
+
+// This file explains why a cluster has no leader, and what would help.
+
+// survey is the state of a cluster at one moment.
+type survey struct {
+	procs    processSet
+	statuses map[string]wire.Status // of the running nodes that have responded
+	voters   nodeList               // empty if no node has reported the members
+}
+
+func (c *cluster) survey() survey {
+	s := survey{procs: c.processes()}
+	s.statuses = c.statuses(s.procs.running())
+	var view wire.Cluster
+	if responding := c.nodes.where(func(node string) bool { return s.statuses[node].ID != "" }); len(responding) > 0 {
+		_ = c.request(http.MethodGet, s.longestLog(responding), "/v1/cluster", &view) // otherwise the voters are unknown
+	}
+	for _, member := range view.Members {
+		if member.Suffrage == "voter" {
+			s.voters = append(s.voters, member.ID)
+		}
+	}
+	return s
+}
+
+// longestLog returns the first of the nodes with the longest log. That node is the most likely to know
+// the current members, and to win an election.
+func (s survey) longestLog(nodes nodeList) string {
+	return slices.MaxFunc(nodes, func(a, b string) int { return cmp.Compare(s.statuses[a].LastIndex, s.statuses[b].LastIndex) })
+}
+
+func (s survey) majority() int           { return len(s.voters)/2 + 1 }
+func (s survey) runningVoters() nodeList { return s.voters.where(s.procs.running().has) }
+
+// cuts reports whether a node has a fault that cuts its link to a peer. One direction is enough, because
+// every request needs a response.
+func (s survey) cuts(node, peer string) bool {
+	return node != peer && slices.ContainsFunc(s.statuses[node].Faults, func(f wire.Fault) bool { return isCutTo(peer, f) })
+}
+
+func isCutTo(peer string, f wire.Fault) bool {
+	return f.Kind == faults.Cut && (f.Touches(peer, faults.In) || f.Touches(peer, faults.Out))
+}
+
+// connected returns the running voters that can reach a majority of the voters.
+func (s survey) connected() nodeList {
+	return s.runningVoters().where(func(node string) bool {
+		reached := s.runningVoters().where(func(peer string) bool { return !s.cuts(node, peer) && !s.cuts(peer, node) })
+		return len(reached) >= s.majority()
+	})
+}
+
+// countVoters says how many voters are running, and names the running nodes that do not count.
+func (s survey) countVoters() string {
+	text := fmt.Sprintf("the running nodes include %d of %d voters, and a majority is %d", len(s.runningVoters()), len(s.voters), s.majority())
+	for _, node := range s.procs.running().without(s.voters...) {
+		text += fmt.Sprintf(" (%s is not a voter)", node)
+	}
+	return text
+}
+
+// noQuorumAdvice says why no voter can reach a majority, and what to do. It returns "" if some voter
+// can, or if the voters are unknown.
+func (c *cluster) noQuorumAdvice(s survey) string {
+	if len(s.voters) == 0 || len(s.connected()) > 0 {
+		return ""
+	}
+	if len(s.runningVoters()) >= s.majority() {
+		return fmt.Sprintf("there is no quorum: links are cut, so no voter reaches %d of the %d voters; end the cuts with: %s", s.majority(), len(s.voters), c.command("heal"))
+	}
+	text := "there is no quorum: " + s.countVoters()
+	silent := s.voters.without(s.procs.running()...)
+	if frozen := silent.where(s.procs.live().has); len(frozen) > 0 {
+		text += "; resume the paused voters with: " + c.command("resume "+frozen.String())
+	}
+	if down := silent.without(s.procs.live()...).without(silent.where(c.hasReportedDamage)...); len(down) > 0 {
+		text += "; start voters with: " + c.command("start "+down.String())
+	}
+	return text
+}
+
+// noLeaderAdvice says what to do about a cluster that has no leader.
+func (c *cluster) noLeaderAdvice(s survey) string {
+	if candidates := s.connected(); c.is(manual) && len(candidates) > 0 {
+		return "start an election, for example with: " + c.command("timeout "+s.longestLog(candidates))
+	}
+	return cmp.Or(c.noQuorumAdvice(s), "check the nodes with: "+c.command("status"))
+}
+
+// reportStandstill says what to do if the cluster will not serve requests without the user's help.
+func (c *cluster) reportStandstill(s survey) {
+	leaders := c.nodes.where(func(node string) bool { return s.statuses[node].Role == "leader" })
+	if advice := c.noQuorumAdvice(s); advice != "" {
+		c.printf("%s", advice)
+	} else if c.is(manual) && len(s.statuses) > 0 && len(leaders) == 0 {
+		c.printf("no running node is the leader; %s", c.noLeaderAdvice(s))
+	}
+}
+
+// reportNoLeader calls reportStandstill in manual mode, in which the user drives every election.
+func (c *cluster) reportNoLeader() {
+	if c.is(manual) {
+		c.reportStandstill(c.survey())
+	}
+}

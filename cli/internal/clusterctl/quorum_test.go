@@ -1,0 +1,54 @@
+package clusterctl
+
+import (
+	"strings"
+	"testing"
+
+	"leasehold/faults"
+	"leasehold/httpapi/wire"
+	"leasehold/internal/process"
+)
+
+func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
+	cut := func(d faults.Direction, peers ...string) wire.Status {
+		return wire.Status{Faults: []wire.Fault{{Fault: faults.Fault{Kind: faults.Cut, Direction: d, Peers: peers}}}}
+	}
+	type statuses = map[string]wire.Status
+	for name, test := range map[string]struct {
+		running, paused string
+		statuses        statuses
+		unknownVoters   bool
+		want            string // C stands for the command
+	}{
+		"a majority runs":      {running: "n2 n3", want: "start an election, for example with: C timeout n2"},
+		"a log is longer":      {running: "n2 n3", statuses: statuses{"n3": {LastIndex: 4}}, want: "start an election, for example with: C timeout n3"},
+		"a voter is isolated":  {running: "n1 n2 n3", statuses: statuses{"n1": cut(faults.Both)}, want: "start an election, for example with: C timeout n2"},
+		"one link is cut":      {running: "n1 n2 n3", statuses: statuses{"n1": cut(faults.In, "n2")}, want: "start an election, for example with: C timeout n1"},
+		"unknown voters":       {running: "n3", unknownVoters: true, want: "check the nodes with: C status"},
+		"a majority is dead":   {running: "n3", want: "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2; start voters with: C start n1 n2"},
+		"a majority is paused": {running: "n3", paused: "n1 n2", want: "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2; resume the paused voters with: C resume n1 n2"},
+		"a nonvoter runs": {
+			running: "n3 n4",
+			want:    "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2 (n4 is not a voter); start voters with: C start n1 n2",
+		},
+		"the only link is cut in one direction": {
+			running: "n2 n3", statuses: statuses{"n3": cut(faults.Out, "n2")},
+			want: "there is no quorum: links are cut, so no voter reaches 2 of the 3 voters; end the cuts with: C heal",
+		},
+	} {
+		c := cluster{directory: directory{dir: t.TempDir(), nodes: firstNodes(4)}}
+		if err := c.write(manual.file(), ""); err != nil {
+			t.Fatal(err)
+		}
+		s := survey{procs: processSet{}, statuses: test.statuses}
+		if !test.unknownVoters {
+			s.voters = firstNodes(3)
+		}
+		for node := range strings.FieldsSeq(test.running + " " + test.paused) {
+			s.procs[node] = nodeProcess{Info: process.Info{Paused: strings.Contains(test.paused, node)}}
+		}
+		if got, want := c.noLeaderAdvice(s), strings.ReplaceAll(test.want, "C ", c.command("")); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
