@@ -18,7 +18,14 @@ import { isVote } from './steps.mjs';
  * @property {Message[]} messages
  */
 
+/** @typedef {'rival' | 'leading' | 'following' | 'term' | 'voted' | 'log' | 'unknown'} Rule The check that made a voter refuse. */
+
+/** @typedef {{rule: Rule, reason: string}} Refusal The reason continues a sentence about the voter, or is ''. */
+
 /** @typedef {{result: 'granted' | 'refused' | '', text: string, detail: string}} Verdict */
+
+/** @type {Refusal} */
+const unexplained = { rule: 'unknown', reason: '' };
 
 // A request that is repeated within this time is a retry, not a new round.
 const retryTime = 50;
@@ -107,32 +114,40 @@ export function standingBallot(history, cluster) {
  * is positive if the voter's log is more up to date, and NaN if the voter's trace lacks the request.
  * @param {Message} message
  */
-export function compareLogs({ request, receipt }) {
+function compareLogs({ request, receipt }) {
   const voter = receipt?.record;
   return voter ? (voter.last_term ?? 0) - (request.log_term ?? 0) || voter.last_index - (request.log_index ?? 0) : NaN;
 }
 
 /**
- * A response does not say why a vote was refused. This function repeats Raft's checks, in their
- * order, on what the voter had recorded. It returns '' if none of them explains the refusal.
+ * A response does not say why a vote was refused. This function repeats the voter's checks, in their
+ * order, on what the voter had recorded.
  * @param {Message} message
  * @param {NodeView | undefined} voter The voter's state when the candidate received the response.
+ * @returns {Refusal}
  */
-export function refusalReason(message, voter) {
-  const { from, to, request, receipt } = message;
-  if (!receipt?.record) return '';
+function refusalOf(message, voter) {
+  const { from, to, rpc, request, receipt } = message;
+  if (!receipt?.record) return unexplained;
   const { leader, term } = receipt.record;
   const wanted = request.request_term ?? 0;
-  if (leader && leader !== from && !request.transfer) return leader === to ? 'is still the leader' : `still follows ${leader}`;
-  if (term > wanted) return `is already in term ${term}`;
+  const isRival = rpc === 'pre_vote' && receipt.state?.role === 'candidate' && receipt.state.term === wanted;
+  if (isRival) return { rule: 'rival', reason: `is a candidate in term ${wanted}` };
+  if (leader && leader !== from && !request.transfer) {
+    return leader === to ? { rule: 'leading', reason: 'is still the leader' } : { rule: 'following', reason: `still follows ${leader}` };
+  }
+  if (term > wanted) return { rule: 'term', reason: `is already in term ${term}` };
   // A vote that was saved after the request had arrived may also have been cast after the refusal.
   // It is the reason only if the log is not.
   const isAhead = compareLogs(message) > 0;
   const state = isAhead ? receipt.state : voter;
-  const vote = message.rpc === 'request_vote' && state?.term === wanted ? state.vote : '';
-  if (vote && vote !== from) return `has already voted for ${vote === to ? 'itself' : vote}`;
-  return isAhead ? 'has a more recent log' : '';
+  const vote = rpc === 'request_vote' && state?.term === wanted ? state.vote : '';
+  if (vote && vote !== from) return { rule: 'voted', reason: `has already voted for ${vote === to ? 'itself' : vote}` };
+  return isAhead ? { rule: 'log', reason: 'has a more recent log' } : unexplained;
 }
+
+/** @type {(message: Message, voter: NodeView | undefined) => string} */
+export const refusalReason = (message, voter) => refusalOf(message, voter).reason;
 
 /**
  * Describes a node's part in a ballot at a time.
@@ -168,3 +183,15 @@ export function verdictOf({ candidate, preVote, messages }, node, t, clusterThen
   const logs = order === 0 ? 'same last entry' : order < 0 ? 'its own log is behind' : '';
   return { result: 'granted', text: `${preVote ? 'Would vote' : 'Voted'} for ${candidate}`, detail: t < message.returned ? 'response in flight' : logs };
 }
+
+/**
+ * Returns the refusals that are known at the time of the cluster.
+ * @param {Ballot} ballot
+ * @param {Cluster} cluster
+ * @param {(t: number) => Cluster} clusterThen
+ */
+export const refusalsOf = (ballot, { nodes, t }, clusterThen) => nodes.flatMap((node) => {
+  const message = ballot.messages.find(({ to }) => to === node.id);
+  if (!message || verdictOf(ballot, node, t, clusterThen).result !== 'refused') return [];
+  return [{ id: node.id, ...refusalOf(message, clusterThen(message.returned).nodes.find(({ id }) => id === node.id)) }];
+});

@@ -67,6 +67,37 @@ const overdue = ({ pace }) => Math.max(2000, 4 * pace);
 export const isUp = (node) => node.presence === 'up' || node.presence === 'indirect';
 
 /**
+ * Returns the voters that may be able to respond to a node, including the node itself. A request needs both
+ * directions of a link. A voter without a report counts, because nothing shows that it is down.
+ * @param {Cluster} cluster
+ * @param {string} id
+ */
+export const votersReached = ({ nodes, blocked }, id) => nodes.filter((node) =>
+  node.voter && (isUp(node) || node.presence === 'unknown') && (node.id === id || !(blocked(id, node.id) || blocked(node.id, id))));
+
+/**
+ * Returns the voters that may be able to reach a majority. Without such a voter, there is no quorum.
+ * @param {Cluster} cluster
+ */
+export const connectedVoters = (cluster) => cluster.nodes.filter((node) => {
+  const reached = votersReached(cluster, node.id);
+  return reached.includes(node) && reached.length >= cluster.majority;
+});
+
+/**
+ * Says why there is no quorum among the nodes that respond, as the start of a sentence. It returns '' if there may be one.
+ * @param {Cluster} cluster
+ */
+export function whyNoQuorum(cluster) {
+  const { nodes, majority } = cluster;
+  const voters = nodes.filter((node) => node.voter);
+  const up = voters.filter(isUp).length;
+  if (voters.length === 0 || connectedVoters(cluster).length > 0) return '';
+  if (up >= majority) return `links are cut, so no voter reaches ${majority} of the ${voters.length} voters`;
+  return `${up > 0 ? `only ${up}` : 'none'} of ${voters.length} voters ${up > 1 ? 'respond' : 'responds'}, and a majority is ${majority}`;
+}
+
+/**
  * @param {Fault} fault
  * @param {string} peer
  */

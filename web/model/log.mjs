@@ -66,6 +66,25 @@ export function addEntries(log, entries, commit, t) {
 export const versionAt = (log, index, t) => log.get(index)?.findLast((version) => version.from <= t);
 
 /**
+ * Returns when a node last stored an entry other than those with which a leader begins its term, up to time t.
+ * @param {Log} log
+ * @param {number} t
+ */
+export const lastRequestAt = (log, t) => Math.max(...[...log.values()].flat()
+  .filter(({ from, term, kind }) => term > 0 && from <= t && kind !== 'noop' && kind !== 'lead').map(({ from }) => from));
+
+/**
+ * Returns the entries that were overwritten in a period.
+ * @param {Log} log
+ * @param {number} since
+ * @param {number} until
+ */
+export const replacedEntries = (log, since, until) => [...log].flatMap(([index, versions]) => {
+  const [old, current] = versions.filter(({ from, term }) => term > 0 && from <= until).slice(-2);
+  return current && current.from >= since && current.term !== old.term ? [{ index, term: old.term }] : [];
+});
+
+/**
  * Forgets the indexes that were learned first.
  * @param {Log} log
  */

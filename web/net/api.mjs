@@ -1,8 +1,10 @@
 // Sends requests to the nodes. The web UI talks to every member, directly or through a gateway, so it
 // keeps working when any node goes down.
 
+import { clusterAt, whyNoQuorum } from '../model/cluster.mjs';
 import { storage } from './storage.mjs';
 
+/** @import { Cluster } from '../model/cluster.mjs' */
 /** @import { History } from '../model/history.mjs' */
 /** @import { Problem } from '../model/wire.mjs' */
 
@@ -70,6 +72,14 @@ const failure = (status, code, detail) => ({ ok: false, status, body: { code, de
 
 /** Stands for a redirect, which the web UI never follows. */
 export const redirected = failure(503, 'no_leader', 'The node is not the leader. Try again at the leader.');
+
+/** @param {Cluster} cluster */
+function noLeaderAdvice(cluster) {
+  const why = whyNoQuorum(cluster);
+  if (why) return `No quorum: ${why}. First start, resume or reconnect a voter.`;
+  const advice = cluster.manual ? 'In the Cluster view, click a node and choose “Time out now”.' : 'Try again when the header shows one.';
+  return `The web UI knows no leader at the moment. ${advice}`;
+}
 
 export class Api {
   /** The ID of the node that responds at the URL of the web UI. Behind a proxy it can change, and behind a gateway it stays empty. */
@@ -234,11 +244,7 @@ export class Api {
    */
   async requestLeader(path, options) {
     const leader = this.leader();
-    if (!leader) {
-      const manual = [...this.history.nodes.values()].some(({ responds, status }) => responds && status?.manual);
-      const advice = manual ? 'In the Cluster view, click a node and choose “Time out now”.' : 'Try again after the election.';
-      return failure(503, 'no_leader', `The cluster has no leader at the moment. ${advice}`);
-    }
+    if (!leader) return failure(503, 'no_leader', noLeaderAdvice(clusterAt(this.history, performance.now())));
     return this.request(leader, `${path}${path.includes('?') ? '&' : '?'}via=page`, options);
   }
 }

@@ -1,6 +1,6 @@
 // The header: the state of the cluster in one line, the tabs, and notices about the web UI itself.
 
-import { isUp } from '../model/cluster.mjs';
+import { isUp, whyNoQuorum } from '../model/cluster.mjs';
 import { host } from '../model/host.mjs';
 import { formatRoute } from '../model/route.mjs';
 import { count, list } from '../model/words.mjs';
@@ -25,7 +25,8 @@ const tabs = [['cluster', 'Cluster'], ['leases', 'Leases'], ['fencing', 'Fencing
  * @param {boolean} replaying
  * @returns {{text: string, bad?: boolean}[]}
  */
-export function headline({ nodes, leader, groups, majority, faults, manual, slow }, replaying = false) {
+export function headline(cluster, replaying = false) {
+  const { nodes, leader, groups, faults, manual, slow } = cluster;
   // A node whose first poll is still in flight must not be counted as down.
   const awaited = !replaying && nodes.some((node) => node.presence === 'unknown' && !node.status);
   if (nodes.every((node) => node.presence === 'unknown') || (awaited && !leader)) return [{ text: 'Connecting…' }];
@@ -33,7 +34,9 @@ export function headline({ nodes, leader, groups, majority, faults, manual, slow
   if (up.length === 0) return [{ text: 'No node responds', bad: true }, { text: 'the last known state is shown' }];
   if (up.every((node) => node.role === 'starting')) return [{ text: 'The cluster is forming' }];
 
-  const hasQuorum = groups.some((group) => group.filter((node) => node.voter && isUp(node)).length >= majority);
+  const hasQuorum = !whyNoQuorum(cluster);
+  const counted = hasQuorum ? nodes : nodes.filter((node) => node.voter);
+  const responding = `${counted.filter(isUp).length} of ${count(counted.length, counted.length < nodes.length ? 'voter' : 'node')} up`;
   const stale = up.filter((node) => node.staleFor).map((node) => node.id);
   const candidates = up.filter((node) => node.role === 'candidate' && !node.staleFor).sort((a, b) => b.term - a.term);
   const [candidate] = candidates;
@@ -45,11 +48,12 @@ export function headline({ nodes, leader, groups, majority, faults, manual, slow
     ? `${candidates.length} candidates`
     : `${candidate.id} is a candidate in term ${candidate.term}`);
   return [
+    !hasQuorum && { text: 'No quorum', bad: true },
     leader
       ? { text: `${leader.staleFor ? 'Last known leader' : 'Leader'}: ${leader.id}` }
-      : { text: !hasQuorum ? 'No quorum' : stale.length > 0 ? 'No known leader' : 'No leader', bad: true },
+      : hasQuorum && { text: stale.length > 0 ? 'No known leader' : 'No leader', bad: true },
     leader ? { text: `term ${leader.term}` } : candidacy && { text: candidacy },
-    !awaited && { text: stale.length > 0 ? `no recent report from ${stale.length > 2 ? count(stale.length, 'node') : list(stale)}` : `${up.length} of ${count(nodes.length, 'node')} up` },
+    !awaited && { text: stale.length > 0 ? `no recent report from ${stale.length > 2 ? count(stale.length, 'node') : list(stale)}` : responding },
     cutOff.length > 0 && { text: groups.length > 2 ? `split into ${groups.length} groups` : `${list(cutOff)} cut off`, bad: true },
     limited.length > 0 && { text: limited.length > 2 ? `limits on ${limited.length} nodes` : `limit on ${list(limited)}` },
     others.length > 0 && { text: count(others.length, 'fault'), bad: true },
@@ -135,7 +139,8 @@ export function notices(app) {
     home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI through `, h('code', null, `${program(api)} gateway`), '.'],
     allSilent && host.isPlayground && !poller.restarting && 'No node responds. In the Cluster view, click a node to restart or resume it.',
     allSilent && !host.isPlayground && [
-      start ? ['No node responds. To start the cluster again, run ', h('code', null, start), '.'] : 'No node responds. Start the nodes again in the way in which you started them.',
+      start ? ['No node responds. Resume the nodes if they are paused, or start them again with ', h('code', null, start), '.']
+        : 'No node responds. If the nodes have stopped, start them again in the way in which you started them.',
       api.gateway && ' If it is running, check the gateway, which needs a restart after the cluster was wiped or restored.',
       elsewhere && [' If it is running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
     ],

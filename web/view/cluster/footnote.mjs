@@ -1,6 +1,8 @@
 // The sentence below the logs. It explains the most notable thing that they show, in the terms of the Raft paper.
 
-import { compareLogs } from '../../model/ballot.mjs';
+import { refusalsOf } from '../../model/ballot.mjs';
+import { clusterAt, votersReached, whyNoQuorum } from '../../model/cluster.mjs';
+import { lastRequestAt, replacedEntries } from '../../model/log.mjs';
 import { leaderOfTerm, oldEntryOnMajority } from '../../model/replication.mjs';
 import { describeEntry, nameEntry } from '../../model/table.mjs';
 import { clip, count, list } from '../../model/words.mjs';
@@ -8,7 +10,7 @@ import { userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
 import { kindLabel } from '../shapes.mjs';
 
-/** @import { Ballot } from '../../model/ballot.mjs' */
+/** @import { Ballot, Rule } from '../../model/ballot.mjs' */
 /** @import { Cluster, NodeView } from '../../model/cluster.mjs' */
 /** @import { Exchange, Replication } from '../../model/replication.mjs' */
 /** @import { CellFinder } from '../../model/table.mjs' */
@@ -33,14 +35,18 @@ export function footnote(logs, conflict) {
   if (node && replication && !ballot && node !== replication.leader) return followerNote(replication.leader.id, node.id);
   if (logs.parts) return note('Compared with the paper', logs.parts);
   if (logs.scripted) return 'Select a log cell to read its entry.';
-  if (ballot) return splitVoteNote(cluster, ballot) || ballotNote(cluster, ballot);
+  const noQuorum = whyNoQuorum(cluster);
+  if (noQuorum) return note('No quorum', `${noQuorum}. Without a majority, a node can neither win an election nor commit an entry.`);
+  if (ballot) return splitVoteNote(cluster, ballot) || refusalNote(logs, ballot) || ballotNote(cluster, ballot);
   const rejected = replication?.exchanges.find(({ result }) => result === 'rejected');
   return (replication && rejected && rejectionNote(replication, rejected)) ||
     oldEntryNote(cluster, cellOf) ||
     conflictNote(logs, conflict) ||
     (cluster.groups.length > 1 && 'Only a group with a majority of the voters can commit. Entries that a minority stores remain uncommitted.') ||
+    leaderNote(cluster) ||
     leaseNote(logs) ||
     (replication && repairNote(replication, cellOf)) ||
+    replacementNote(logs) ||
     'All nodes commit the same entries in the same order. The leader commits a new entry once a majority, including the leader, has stored it.';
 }
 
@@ -78,16 +84,76 @@ function splitVoteNote({ nodes, majority }, { term, preVote }) {
     `A node votes only once per term, so term ${term} will have no leader.`);
 }
 
+/** @type {Record<Rule, [heading: string, explanation: string]>} */
+const refusalRules = {
+  log: ['Election restriction (§5.4.1)', 'In the paper too, a node votes only for a candidate whose log is at least as up to date as its own.'],
+  voted: ['One vote per term (§5.2)', 'In the paper too, a node votes only once per term.'],
+  term: ['Stale term (§5.1)', 'In the paper too, a node refuses every request of an earlier term.'],
+  following: ['Known leader', 'In the Raft library, a follower refuses until its own timer expires. The paper has a shorter wait (§6).'],
+  leading: ['Known leader', 'In the Raft library, a leader refuses other candidates until it steps down. That extends a rule of the paper (§6).'],
+  rival: ['Rival candidate', 'A candidate grants no pre-vote for its own term. This rule is leasehold’s, not the paper’s or the library’s, and avoids split votes.'],
+  unknown: ['Reason unknown', 'A response carries no reason, and the voter’s trace does not reveal it.'],
+};
+
 /**
+ * Explains the most common reason among the refusals that the panel shows.
+ * @param {Logs} logs
+ * @param {Ballot} ballot
+ */
+function refusalNote({ history, cluster }, ballot) {
+  const refusals = refusalsOf(ballot, cluster, (t) => clusterAt(history, t));
+  if (refusals.length === 0) return null;
+  const giving = (/** @type {{reason: string}} */ { reason }) => refusals.filter((other) => other.reason === reason);
+  const [{ rule, reason }] = refusals.toSorted((a, b) => giving(b).length - giving(a).length);
+  const voters = giving({ reason }).map(({ id }) => id);
+  const [heading, explanation] = refusalRules[rule];
+  return note(heading, `${list(voters)} refused${reason && ` because ${voters.length > 1 ? 'each' : 'it'} ${reason}`}. `, explanation);
+}
+
+/**
+ * Explains a ballot that nobody has refused so far.
  * @param {Cluster} cluster
  * @param {Ballot} ballot
  */
-function ballotNote({ t, majority }, { candidate, messages }) {
-  const received = messages.filter(({ arrived }) => arrived <= t);
-  const ahead = received.filter((message) => compareLogs(message) > 0).map(({ to }) => to).sort();
-  const supporters = 1 + received.filter((message) => compareLogs(message) <= 0).length;
-  const outcome = ahead.length > 0 ? `${candidate} is behind ${list(ahead)}.` : supporters >= majority && `${candidate}’s log qualifies.`;
-  return note('Election restriction (§5.4.1)', 'a node votes only for a candidate whose log is at least as up to date as its own. ', outcome);
+function ballotNote(cluster, { candidate, term, preVote }) {
+  const votes = count(cluster.majority, 'vote');
+  return preVote
+    ? note('Pre-Vote (not in the paper)', `${candidate} asks whether it would get ${votes}, and begins term ${term} only if so. `, minorityText(cluster, candidate))
+    : note('Election (§5.2)', `${candidate} needs ${votes}, including its own, to lead term ${term}. `, minorityText(cluster, candidate));
+}
+
+/**
+ * Returns a sentence about a node that cannot reach a majority, and otherwise ''.
+ * @param {Cluster} cluster
+ * @param {string} id
+ */
+function minorityText(cluster, id) {
+  const reached = votersReached(cluster, id).length;
+  return reached < cluster.majority ? `${id} reaches only ${reached} of ${cluster.nodes.filter((node) => node.voter).length} voters.` : '';
+}
+
+/**
+ * Explains why nothing is committed although there is a quorum.
+ * @param {Cluster} cluster
+ */
+function leaderNote(cluster) {
+  if (!cluster.leader) return 'No node is known to be the leader. Only a leader can append and commit entries.';
+  const minority = minorityText(cluster, cluster.leader.id);
+  return minority && `The leader ${minority} It needs ${cluster.majority} to commit a new entry.`;
+}
+
+/**
+ * Says which uncommitted entry was overwritten, until a client adds the next entry.
+ * @param {Logs} logs
+ */
+function replacementNote({ history, cluster: { nodes, leader, t } }) {
+  const logOf = (/** @type {string} */ id) => history.nodes.get(id)?.log ?? new Map();
+  const since = lastRequestAt(logOf(leader?.id ?? ''), t);
+  const replaced = nodes.flatMap(({ id }) => replacedEntries(logOf(id), since, t).map((entry) => ({ id, ...entry })));
+  if (replaced.length === 0) return null;
+  const [{ index, term }] = replaced;
+  const holders = new Set(replaced.filter((entry) => entry.index === index && entry.term === term).map(({ id }) => id));
+  return note('Overwritten entry (§5.3)', `${list([...holders])} replaced the uncommitted entry ${index} of term ${term}, because it conflicted with the log of a later leader.`);
 }
 
 /**

@@ -1,6 +1,6 @@
 // The Nodes card: the nodes, the links between them, and the messages in flight.
 
-import { isUp } from '../../model/cluster.mjs';
+import { connectedVoters, isUp } from '../../model/cluster.mjs';
 import { h } from '../dom.mjs';
 import { at, circle, cross, drawing, glyph, glyphNames, line, path, rect, stroke, termClass, text, textWidth } from '../shapes.mjs';
 import { drawFigure, drawLabel, figureOf } from './figure.mjs';
@@ -244,10 +244,11 @@ function legend({ cluster, first, guided, choose }) {
  * Says how a cluster in manual mode can get a leader with a majority. It returns '' if it has one, or if that is not known.
  * @param {Cluster} cluster
  */
-export function manualAdvice({ manual, nodes, groups, majority }) {
+export function manualAdvice(cluster) {
+  const { manual, nodes, groups } = cluster;
   if (!manual || !nodes.some(isUp) || nodes.some((node) => node.presence === 'unknown' || node.staleFor || (isUp(node) && node.role === 'starting'))) return '';
-  const quorum = groups.map((group) => group.filter(isUp)).find((group) => group.filter((node) => node.voter).length >= majority);
-  if (!quorum) return 'No node can win a majority. Click a node to restart, resume or reconnect it.';
+  const quorum = connectedVoters(cluster);
+  if (quorum.length === 0) return 'No node can win a majority. Click a node to restart, resume or reconnect it.';
   if (quorum.some((node) => node.role === 'leader')) return '';
   if (quorum.some((node) => node.role === 'candidate')) return 'If no candidate wins, click a node and choose “Time out now”.';
   if (groups.length > 1) return 'The majority has no leader. Click one of its nodes and choose “Time out now”.';

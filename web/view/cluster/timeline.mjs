@@ -1,6 +1,6 @@
 // The Timeline card: roles and entries over time, and the controls of the player.
 
-import { clusterAt, isUp } from '../../model/cluster.mjs';
+import { clusterAt, votersReached } from '../../model/cluster.mjs';
 import { indexRange } from '../../model/flights.mjs';
 import { burstsOf, gapsOf } from '../../model/lanes.mjs';
 import { boundOf, lastElection, milestones } from '../../model/milestones.mjs';
@@ -119,8 +119,8 @@ function liveLanes({ shown: history, span, end: to }, frame) {
     ...boxed.map((burst) => ({ node: burst.leader, from: burst.x - entryBoxWidth(burst.label) / 2, to: burst.x + entryBoxWidth(burst.label) / 2 })),
     ...snapshots.map((mark) => ({ node: mark.node, from: mark.x - 10, to: mark.x + 10 })),
   ];
-  const { groups, majority } = clusterAt(history, to);
-  const stranded = groups.filter((group) => group.filter(isUp).length < majority).flat().map(({ id }) => id);
+  const cluster = clusterAt(history, to);
+  const stranded = cluster.nodes.map(({ id }) => id).filter((id) => votersReached(cluster, id).length < cluster.majority);
   return [
     h('g', null, liveTicks(span, frame).map((tick) => line(tick.x, 24, tick.x, bottom, 'stroke-line'))),
     h('g', null, [...history.nodes.values()].map((node) => gapsOf(node, from, to).map((gap) =>

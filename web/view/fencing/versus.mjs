@@ -36,9 +36,10 @@ export const seconds = (ms) => (ms < 9950 ? `${(Math.max(0, ms) / 1000).toFixed(
  * @param {Story} story
  * @param {Watch} watch
  * @param {number} since The start of the time axis.
+ * @param {boolean} hasLeader Only a leader runs the timer of a lease.
  * @param {{head: Child, foot: Child}} controls
  */
-export function versusCard(story, watch, since, controls) {
+export function versusCard(story, watch, since, hasLeader, controls) {
   const belief = beliefOf(story, since);
   const { relation } = belief;
   const label = relation && { equal: 'The belief is true', unequal: 'The belief is false', help: 'The belief is unknown' }[relation];
@@ -51,7 +52,7 @@ export function versusCard(story, watch, since, controls) {
     h('div.truth', null,
       cardHead('Truth', 'What the committed log says'),
       claim(truthOf(story, watch)),
-      watch.subject.lease && timer(story, watch)));
+      watch.subject.lease && timer(story, watch, hasLeader)));
 }
 
 /**
@@ -68,12 +69,14 @@ const claim = ({ headline, detail, actor, token }, classes = '') => [
 /**
  * @param {Story} story
  * @param {Watch} watch
+ * @param {boolean} hasLeader
  */
-function timer(story, watch) {
-  const { left, ttl } = timeLeft(story, watch);
+function timer(story, watch, hasLeader) {
+  const { left, ttl } = hasLeader ? timeLeft(story, watch) : { left: NaN, ttl: NaN };
   return h('div.row.last.timer', null,
     h('b.clip', null, userText(watch.subject.lease)),
     ttlBar(left / ttl),
+    !hasLeader && h('span.dim', null, 'no leader'),
     !Number.isNaN(left) && h('span.num', null, h('b', null, seconds(left)), h('span.dim', null, ` of ${duration(ttl)}`)));
 }
 
@@ -117,17 +120,19 @@ function clientBelief(actor, { state, frozen, token, confirmedAt, note }, story)
   if (state !== 'holding') {
     const activity = state === 'waiting' ? `${she} is waiting for the lease.` : `${she} will ask for the lease shortly.`;
     const headline = note ? '“I have lost the lease.”' : state === 'waiting' ? '“I am waiting.”' : '“I have no lease.”';
-    const detail = frozen ? `${she} is frozen, so ${subject} cannot notice when the cluster grants the lease.` : `${note} ${activity}`;
-    return { subtitle, headline, detail, relation: frozen && live?.actor === actor ? 'unequal' : 'equal' };
+    const isHolder = live?.actor === actor;
+    const outlook = isHolder && live.token === token ? `${she} must assume that the lease has ended, but the log shows no end.` : activity;
+    const detail = frozen ? `${she} is frozen, so ${subject} cannot notice when the cluster grants the lease.` : `${note} ${outlook}`;
+    return { subtitle, headline, detail, relation: isHolder ? 'unequal' : 'equal' };
   }
   /** @type {Claim} */
   const belief = { subtitle, headline: holds, detail: '', actor, token, relation: hasEnded(story, token) ? 'unequal' : 'equal' };
   if (frozen) return { ...belief, detail: `${she} is frozen, so ${possessive} belief cannot change. ${her} last renewal was ${seconds(age)} ago.` };
-  if (age <= ttl) return { ...belief, detail: `The cluster confirmed ${possessive} lease ${seconds(age)} ago. ${she} renews it every second.` };
+  if (age <= ttl) return { ...belief, detail: `The cluster confirmed ${possessive} lease ${seconds(age)} ago. ${she} tries to renew it every second.` };
   return {
     ...belief,
     subtitle: actor.spans.some(({ kind }) => kind === 'frozen') ? `${subtitle} when ${subject} wakes up` : subtitle,
-    detail: `${her} last renewal succeeded, so ${subject} carries on. But that was ${seconds(age)} ago, and the TTL is ${duration(ttl)}.`,
+    detail: `${she} has not looked at the clock, so ${subject} carries on. But ${possessive} last confirmed renewal was ${seconds(age)} ago, and the TTL is ${duration(ttl)}.`,
   };
 }
 

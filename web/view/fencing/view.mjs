@@ -1,5 +1,6 @@
 // The Fencing view: what clients believe, beside what the committed log says and what the register accepts.
 
+import { clusterAt } from '../../model/cluster.mjs';
 import { minSpan, storyAt, windowOf } from '../../model/fencing.mjs';
 import { host } from '../../model/host.mjs';
 import { isName, nameRule } from '../../model/names.mjs';
@@ -60,10 +61,11 @@ function cards(app, invalidLink) {
   const frame = { from, to, origin, narrow: layout.narrow, width: layout.width - (layout.narrow ? 24 : 32), height };
   const empty = story.actors.length === 0 && story.writes.length === 0 && !isDirected(app);
   const outside = !empty && recording.diaries.length === 0;
+  const hasLeader = (playback ? clusterAt(app.history, story.t) : app.cluster).leader !== null;
   const frozen = story.actors.filter(({ moment }) => moment?.frozen).map(({ holder }) => holder);
   return [
     !app.isTouring && guideBar(app),
-    versusCard(story, recording.watch, from, { head: stopButton(app), foot: clientButtons(app, frozen) }),
+    versusCard(story, recording.watch, from, hasLeader, { head: stopButton(app), foot: clientButtons(app, frozen) }),
     registerCard(story, recording.watch, from, !outside && tokenSwitch(app)),
     h('section.card.chart', { 'aria-label': 'Belief and truth over time' },
       cardHead('Belief and truth over time',
