@@ -3,7 +3,6 @@ package faults
 import (
 	"slices"
 
-	"leasehold/internal/jsonnumber"
 	"leasehold/strictjson"
 )
 
@@ -36,7 +35,7 @@ func parseStep(data []byte) (Step, error) {
 		switch name {
 		case "at_ms":
 			timed = true
-			s.AtMillis, err = readMillis(r, boundsOf[name])
+			s.AtMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
 		case "node":
 			s.Node, err = text(r)
 		default:
@@ -70,40 +69,22 @@ func (f *Fault) read(r *strictjson.Reader, name string) (err error) {
 	case "percent":
 		f.Percent, err = r.Int(1, 200) // Validate knows the bounds of the kind
 	case "shift_ms":
-		f.ShiftMillis, err = readMillis(r, boundsOf[name])
+		f.ShiftMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
 		if err == nil && f.ShiftMillis == 0 {
 			err = r.Refuse("must not be 0")
 		}
 	case "duration_ms":
-		f.DurationMillis, err = readMillis(r, boundsOf[name])
+		f.DurationMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
 	case "delay_ms":
-		f.DelayMillis, err = readMillis(r, boundsOf[name])
+		f.DelayMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
 	case "jitter_ms":
-		f.JitterMillis, err = readMillis(r, boundsOf[name])
+		f.JitterMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
 	case "index":
-		f.Index, err = readPlainInt(r, boundsOf[name])
+		f.Index, err = r.Int(boundsOf[name].min, boundsOf[name].max)
 	case "count":
-		f.Count, err = readPlainInt(r, boundsOf[name])
+		f.Count, err = r.Int(boundsOf[name].min, boundsOf[name].max)
 	}
 	return err
-}
-
-// readMillis reads a whole number of milliseconds, which may be written as 60000, 60000.0 or 6e4.
-func readMillis(r *strictjson.Reader, b bounds) (int64, error) {
-	n, err := r.Int(b.min, b.max)
-	if whole, ok := jsonnumber.Whole(jsonnumber.Last(r)); ok && b.has(whole) {
-		return whole, nil
-	}
-	return n, err
-}
-
-// readPlainInt reads a log index or a count, which must be written in plain digits.
-func readPlainInt(r *strictjson.Reader, b bounds) (int64, error) {
-	n, err := r.Int(b.min, b.max)
-	if jsonnumber.IsFloat(jsonnumber.Last(r)) {
-		return 0, jsonnumber.RefuseFloat(r, uint64(b.min), uint64(b.max))
-	}
-	return n, err
 }
 
 // text reads a non-empty string. A field without a value must be omitted.

@@ -84,8 +84,9 @@ func decodeLogLevel(body []byte) (wire.LogLevelRequest, error) {
 	var l wire.LogLevelRequest
 	err := strictjson.ReadObject(body, logLevelFields, func(r *strictjson.Reader, name string) (err error) {
 		if name == "for_ms" {
-			d, err := decode.Millis(r, logLevelBounds)
-			l.ForMillis = d.Milliseconds()
+			var n uint64
+			n, err = r.Uint(logLevelBounds)
+			l.ForMillis = int64(n)
 			return err
 		}
 		if l.Level, err = r.String(); err == nil && !slices.Contains(LogLevels, l.Level) {

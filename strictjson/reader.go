@@ -2,12 +2,8 @@ package strictjson
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"strconv"
-
-	"leasehold/internal/jsonnumber"
-	"leasehold/utf8text"
 )
 
 // Reader reads the value of one field. It needs no stack: an unexpected nested value is rejected at
@@ -16,12 +12,6 @@ type Reader struct {
 	data  []byte
 	pos   int
 	field string // the member being read, "body" between members
-
-	lastNumber string // the text that the latest Uint or Int has consumed
-}
-
-func init() {
-	jsonnumber.Last = func(r jsonnumber.Reader) string { return r.(*Reader).lastNumber }
 }
 
 // Refuse returns a *[FieldError] about the member being read.
@@ -46,41 +36,6 @@ func (r *Reader) Bool() (bool, error) {
 		}
 	}
 	return false, r.wrongType("true or false")
-}
-
-// Uint reads an integer within bounds. It rejects a fraction or an exponent even if the value is
-// integral, because that notation suggests that the sender uses floating-point numbers.
-func (r *Reader) Uint(bounds Bounds) (uint64, error) {
-	return number(r, bounds.String, bounds.Parse)
-}
-
-// Int reads a whole number from lowest to highest, which may be negative.
-func (r *Reader) Int(lowest, highest int64) (int64, error) {
-	want := func() string { return fmt.Sprintf("a whole number from %d to %d", lowest, highest) }
-	return number(r, want, func(text string) (int64, bool) {
-		n, err := strconv.ParseInt(text, 10, 64)
-		return n, err == nil && lowest <= n && n <= highest && strconv.FormatInt(n, 10) == text
-	})
-}
-
-func number[N int64 | uint64](r *Reader, want func() string, parse func(string) (N, bool)) (N, error) {
-	start := r.pos
-	for r.pos < len(r.data) && isNumberByte(r.data[r.pos]) {
-		r.pos++
-	}
-	text := string(r.data[start:r.pos])
-	r.lastNumber = text
-	if text == "" {
-		return 0, r.wrongType(want())
-	}
-	n, ok := parse(text)
-	switch {
-	case ok:
-		return n, nil
-	case !json.Valid([]byte(text)):
-		return 0, r.invalid("%s is not a number", utf8text.Clip(text))
-	}
-	return 0, r.Refuse("must be %s, not %s", want(), utf8text.Clip(text))
 }
 
 // Strings reads a list of strings, which may be empty.

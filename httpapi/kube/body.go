@@ -7,8 +7,6 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protowire"
-
-	"leasehold/internal/jsonnumber"
 )
 
 // Body contains the relevant fields of a request body, which is a Lease or the options of a DELETE.
@@ -34,24 +32,13 @@ func Read(body []byte) (Body, error) {
 		Metadata struct{ Name, UID string }
 		Spec     struct {
 			HolderIdentity       string
-			LeaseDurationSeconds wholeSeconds
+			LeaseDurationSeconds int64
 		}
 	}
 	if err := json.Unmarshal(body, &l); err != nil {
 		return Body{}, fmt.Errorf("is not a valid Lease in JSON: %w", err)
 	}
-	return Body{Name: l.Metadata.Name, UID: l.Metadata.UID, Holder: l.Spec.HolderIdentity, Seconds: int64(l.Spec.LeaseDurationSeconds)}, nil
-}
-
-// wholeSeconds is a duration that may be written as 15 or as 15.0.
-type wholeSeconds int64
-
-func (s *wholeSeconds) UnmarshalJSON(text []byte) error {
-	if n, ok := jsonnumber.Whole(string(text)); ok {
-		*s = wholeSeconds(n)
-		return nil
-	}
-	return json.Unmarshal(text, (*int64)(s))
+	return Body{Name: l.Metadata.Name, UID: l.Metadata.UID, Holder: l.Spec.HolderIdentity, Seconds: l.Spec.LeaseDurationSeconds}, nil
 }
 
 // errVersion refuses a DELETE with a precondition on resourceVersion. The server cannot enforce

@@ -14,13 +14,12 @@ func TestRead(t *testing.T) {
 	for _, body := range []string{
 		"k8s\x00\n\x1f\n\x16coordination.k8s.io/v1\x12\x05Lease\x12,\n\x16\n\x01b\x12\x00\x1a\x01a\"\x00*\x02972\x02998\x00B\x00\x12\x12\n\x02me\x10\x0f\x1a\x04\b\x01\x10\x00\"\x04\b\x01\x10\x00\x1a\x00\"\x00",
 		`{"kind":"Lease","metadata":{"name":"b","uid":"97","labels":{"name":"c"}},"spec":{"holderIdentity":"me","leaseDurationSeconds":15}}`,
-		`{"metadata":{"name":"b","uid":"97"},"spec":{"holderIdentity":"me","leaseDurationSeconds":15.0}}`,
 	} {
 		if got, err := kube.Read([]byte(body)); got != want || err != nil {
 			t.Errorf("%q: got %+v, %v, want %+v", body, got, err, want)
 		}
 	}
-	for _, body := range []string{"", "k8s\x00\x12\xff", "[]", `{"spec":{"leaseDurationSeconds":"15"}}`, `{"spec":{"leaseDurationSeconds":15.5}}`} {
+	for _, body := range []string{"", "k8s\x00\x12\xff", "[]", `{"spec":{"leaseDurationSeconds":"15"}}`} {
 		if got, err := kube.Read([]byte(body)); err == nil {
 			t.Errorf("Read(%q) returned %+v, want an error", body, got)
 		}

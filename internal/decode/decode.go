@@ -8,7 +8,6 @@ import (
 	"math"
 	"time"
 
-	"leasehold/internal/jsonnumber"
 	"leasehold/internal/render"
 	"leasehold/lease"
 	"leasehold/strictjson"
@@ -49,11 +48,11 @@ func Acquire(body []byte, ttlBounds strictjson.Bounds) (lease.Acquire, error) {
 		case "holder":
 			a.Holder, err = checkedString(r, lease.CheckHolder)
 		case "ttl_ms":
-			a.TTL, err = Millis(r, ttlBounds)
+			a.TTL, err = millis(r, ttlBounds)
 		case "wait_ms":
-			a.Wait, err = Millis(r, WaitBounds)
+			a.Wait, err = millis(r, WaitBounds)
 		case "lock_delay_ms":
-			a.LockDelay, err = Millis(r, LockDelayBounds)
+			a.LockDelay, err = millis(r, LockDelayBounds)
 		case "request_id":
 			a.RequestID, err = checkedString(r, lease.CheckRequestID)
 		case "value":
@@ -61,10 +60,10 @@ func Acquire(body []byte, ttlBounds strictjson.Bounds) (lease.Acquire, error) {
 		case "reclaim":
 			a.Reclaim, err = r.Bool()
 		case "reclaim_token":
-			a.ReclaimToken, err = plainUint(r, AnyToken)
+			a.ReclaimToken, err = r.Uint(AnyToken)
 		case "slots":
 			var slots uint64
-			slots, err = plainUint(r, SlotsBounds)
+			slots, err = r.Uint(SlotsBounds)
 			a.Slots = int(slots)
 		}
 		return err
@@ -83,9 +82,9 @@ func Renew(body []byte, ttlBounds strictjson.Bounds) (lease.Renew, error) {
 		case "holder":
 			cmd.Holder, err = checkedString(r, lease.CheckHolder)
 		case "token":
-			cmd.Token, err = plainUint(r, AnyToken)
+			cmd.Token, err = r.Uint(AnyToken)
 		case "ttl_ms":
-			cmd.TTL, err = Millis(r, ttlBounds)
+			cmd.TTL, err = millis(r, ttlBounds)
 		case "value":
 			var value string
 			value, err = checkedString(r, lease.CheckValue)
@@ -106,7 +105,7 @@ func Release(body []byte) (lease.Release, error) {
 		case "holder":
 			cmd.Holder, err = checkedString(r, lease.CheckHolder)
 		case "token":
-			cmd.Token, err = plainUint(r, AnyToken)
+			cmd.Token, err = r.Uint(AnyToken)
 		}
 		return err
 	})
@@ -121,7 +120,7 @@ func Revoke(body []byte) (lease.Revoke, error) {
 		case "name":
 			cmd.Name, err = checkedString(r, lease.CheckNameOrSlot)
 		case "token":
-			cmd.Token, err = plainUint(r, AnyToken)
+			cmd.Token, err = r.Uint(AnyToken)
 		case "reason":
 			cmd.Reason, err = checkedString(r, lease.CheckReason)
 		}
@@ -138,7 +137,7 @@ func Write(register string, body []byte) (lease.Write, error) {
 		case "value":
 			cmd.Value, err = checkedString(r, lease.CheckValue)
 		case "token":
-			cmd.Token, err = plainUint(r, AnyToken)
+			cmd.Token, err = r.Uint(AnyToken)
 		case "lease":
 			cmd.Lease, err = checkedString(r, lease.CheckNameOrSlot)
 		}
@@ -163,22 +162,10 @@ func checkedString(r *strictjson.Reader, check func(string) error) (string, erro
 	return text, nil
 }
 
-// Millis reads a whole number of milliseconds, which may be written as 60000, 60000.0 or 6e4.
-func Millis(r *strictjson.Reader, bounds strictjson.Bounds) (time.Duration, error) {
+// millis reads a number of milliseconds as a duration.
+func millis(r *strictjson.Reader, bounds strictjson.Bounds) (time.Duration, error) {
 	n, err := r.Uint(bounds)
-	if whole, ok := jsonnumber.Whole(jsonnumber.Last(r)); ok && whole >= int64(bounds.Min) && whole <= int64(bounds.Max) {
-		n, err = uint64(whole), nil
-	}
 	return time.Duration(n) * time.Millisecond, err
-}
-
-// plainUint reads a token or a count, which must be written in plain digits.
-func plainUint(r *strictjson.Reader, bounds strictjson.Bounds) (uint64, error) {
-	n, err := r.Uint(bounds)
-	if jsonnumber.IsFloat(jsonnumber.Last(r)) {
-		return 0, jsonnumber.RefuseFloat(r, bounds.Min, bounds.Max)
-	}
-	return n, err
 }
 
 // FieldOf returns the invalid field of a request and what is wrong with it. Either package

@@ -30,7 +30,7 @@ func RenewMany(body []byte) (lease.RenewMany, error) {
 			renewal := &cmd.Renewals[len(cmd.Renewals)-1]
 			return func(field string) (err error) {
 				if field == "token" {
-					renewal.Token, err = plainUint(r, AnyToken)
+					renewal.Token, err = r.Uint(AnyToken)
 					return err
 				}
 				if renewal.Name, err = checkedString(r, lease.CheckNameOrSlot); err != nil {

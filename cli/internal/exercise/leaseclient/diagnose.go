@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"leasehold/cli/internal/conformance"
-	"leasehold/internal/jsonnumber"
 )
 
 // observation says what the scenario has seen, without naming the cause.
@@ -249,7 +248,7 @@ func (c failedCase) misstated() (explanation string, ok bool) {
 			return fmt.Sprintf(`The program asked for the lease %q, but the acquire has no "name".`, c.acquire.Lease), true
 		}
 		sent, want := string(body["ttl_ms"]), strconv.FormatInt(c.acquire.TTL.Milliseconds(), 10)
-		if whole, _ := jsonnumber.Whole(sent); sent != want && whole != c.acquire.TTL.Milliseconds() {
+		if millis, _ := strconv.ParseFloat(sent, 64); millis != float64(c.acquire.TTL.Milliseconds()) { // a node also accepts 2500.0
 			return fmt.Sprintf("The program asked for a TTL of %g s, so ttl_ms must be %s, but your client sent %s. The field is a whole number of milliseconds.", c.acquire.TTL.Seconds(), want, cmp.Or(sent, "no ttl_ms")), true
 		}
 	}
