@@ -102,8 +102,11 @@ func isReachable(m wire.Member) bool { return m.Reachable != nil && *m.Reachable
 
 // memberNote returns the remark at the end of a member's row.
 func memberNote(m wire.Member, leader *wire.Node) string {
+	isLeader := leader != nil && leader.ID == m.ID
 	switch {
-	case leader != nil && leader.ID == m.ID:
+	case isLeader && m.Reachable != nil && !*m.Reachable:
+		return "last known leader, but silent"
+	case isLeader:
 		return "leader"
 	case !isReachable(m) && m.LastHeardMillis != nil:
 		return "silent for " + span(time.Duration(*m.LastHeardMillis)*time.Millisecond)

@@ -70,3 +70,12 @@ func TestFaultToleranceNote_WithoutQuorum_SpeaksOnlyOfTheRespondingNode(t *testi
 		t.Errorf("the note is %q, want %q", got, want)
 	}
 }
+
+func TestMemberNote_CallsOnlyARespondingNodeTheLeader(t *testing.T) {
+	leader := wire.Node{ID: "n1"}
+	for reachable, want := range map[bool]string{true: "leader", false: "last known leader, but silent"} {
+		if got := memberNote(wire.Member{Node: leader, Reachable: &reachable}, &leader); got != want {
+			t.Errorf("with reachable=%v, the note is %q, want %q", reachable, got, want)
+		}
+	}
+}

@@ -90,11 +90,14 @@ func checkOneLife(nodes []node) error {
 }
 
 // membersUnlessLed requests the members, because a status does not say which peers are voters. It
-// returns no members if no node has responded, or if a node knows a leader. Outside manual mode, a
-// leader without a quorum soon steps down.
+// returns no members if no node has responded, or if a known leader has responded. Outside manual
+// mode, a leader without a quorum soon steps down.
 func membersUnlessLed(ctx context.Context, cl *client.API, nodes []node) (members wire.Cluster) {
 	responds := func(n node) bool { return n.err == nil }
-	isLed := func(n node) bool { return n.status.Leader != nil && !n.status.Manual }
+	isLed := func(n node) bool {
+		isItsLeader := func(other node) bool { return other.status.ID == n.status.Leader.ID }
+		return n.status.Leader != nil && !n.status.Manual && slices.ContainsFunc(nodes, isItsLeader)
+	}
 	if slices.ContainsFunc(nodes, responds) && !slices.ContainsFunc(nodes, isLed) {
 		ctx, cancel := context.WithTimeout(ctx, client.DefaultTryTimeout)
 		defer cancel()
@@ -103,8 +106,9 @@ func membersUnlessLed(ctx context.Context, cl *client.API, nodes []node) (member
 	return members
 }
 
-// quorumNotes returns a note if none of the nodes that have responded reaches a majority of the voters.
-func quorumNotes(nodes []node, c wire.Cluster) []string {
+// quorumNotes says if none of the nodes that have responded reaches a majority of the voters, or else
+// which leaders do not.
+func quorumNotes(nodes []node, c wire.Cluster) (notes []string) {
 	most := 0
 	for _, n := range nodes {
 		reached := 0
@@ -115,9 +119,12 @@ func quorumNotes(nodes []node, c wire.Cluster) []string {
 			}
 		}
 		most = max(most, reached)
+		if n.status.Role == "leader" && reached < c.Majority {
+			notes = append(notes, fmt.Sprintf("the leader %s reaches %d of %d voters, but a majority is %d", n.ID, reached, c.Voters, c.Majority))
+		}
 	}
 	if most >= c.Majority {
-		return nil
+		return notes
 	}
 	return []string{fmt.Sprintf("the nodes that responded have no quorum: each reaches at most %d of %d voters, but a majority is %d", most, c.Voters, c.Majority)}
 }

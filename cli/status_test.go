@@ -159,3 +159,17 @@ func TestQuorumNotes_CountOnlyVoters(t *testing.T) {
 		}
 	}
 }
+
+func TestQuorumNotes_NameALeaderInAMinority(t *testing.T) {
+	members := wire.Cluster{Voters: 3, Majority: 2}
+	for _, id := range []string{"n1", "n2", "n3"} {
+		members.Members = append(members.Members, wire.Member{Node: wire.Node{ID: id}, Suffrage: "voter"})
+	}
+	nodes := []node{
+		{Node: wire.Node{ID: "n1"}, status: wire.Status{ID: "n1", Role: "leader"}},
+		{status: wire.Status{ID: "n2", Peers: []wire.PeerStatus{{Node: wire.Node{ID: "n3"}, Reachable: true}}}},
+	}
+	if got, want := strings.Join(quorumNotes(nodes, members), ""), "the leader n1 reaches 1 of 3 voters, but a majority is 2"; got != want {
+		t.Errorf("the note is %q, want %q", got, want)
+	}
+}

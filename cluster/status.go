@@ -121,6 +121,9 @@ func (n *Node) Ready() error {
 	case leader.ID == "":
 		return n.noQuorumError()
 	case !n.peers.contact(leader.ID).IsReachable():
+		if err := n.noQuorumError(); err.Reason == NoQuorum {
+			return errors.New(err.Detail)
+		}
 		return fmt.Errorf("this node follows %s, which does not respond at %s", leader.ID, leader.Address)
 	}
 	// A follower cannot tell by itself how far behind it is. So it uses the last index that the

@@ -9,7 +9,7 @@ groups:
       - alert: LeaseholdNoLeader
         expr: (sum(leasehold_leader) or vector(0)) == 0
         for: 15s
-        annotations: {summary: "The cluster has no leader, so leases cannot be granted or renewed and do not expire"}
+        annotations: {summary: "No node that Prometheus can scrape is the leader; without a leader, leases cannot be granted or renewed and do not expire"}
       # A diverged node exits before it can be scraped, so its peers report it.
       - alert: LeaseholdStateDiverged
         expr: leasehold_diverged_peers > 0

@@ -252,16 +252,21 @@ func TestServer_Redirect(t *testing.T) {
 }
 
 func TestServer_Redirect_SaysWhetherTheLeaderResponds(t *testing.T) {
-	for reachable, want := range map[bool]string{
-		true:  "this node follows n2 at h2:2; ",
-		false: "this node follows n2 at h2:2, which does not respond to it",
+	for reachable, want := range map[string]string{
+		"n1 n2": "this node follows n2 at h2:2; ",
+		"n1 n3": "this node follows n2 at h2:2, which does not respond to it",
+		"n1 n4": "this node reaches 1 of 3 voters, but a majority is 2; this node follows n2 at h2:2, which does not respond to it",
 	} {
-		b, leader := newFake(), cluster.Peer{ID: "n2", Address: "h2:2"}
-		b.err = &cluster.NotLeader{Leader: leader}
-		b.members.Members = []cluster.MemberStatus{{Member: cluster.Member{Peer: leader}, Reachable: reachable}}
+		b := newFake()
+		b.err = &cluster.NotLeader{Leader: cluster.Peer{ID: "n2", Address: "h2:2"}}
+		b.members = cluster.Members{Voters: 3, Majority: 2}
+		for id, suffrage := range map[string]string{"n1": "voter", "n2": "voter", "n3": "voter", "n4": "nonvoter"} {
+			member := cluster.Member{Peer: cluster.Peer{ID: id}, Suffrage: suffrage}
+			b.members.Members = append(b.members.Members, cluster.MemberStatus{Member: member, Reachable: strings.Contains(reachable, id)})
+		}
 		w := do(t, newServer(t, b), "GET", "/v1/leases/a", "")
 		if p := problemIn(t, w); w.Code != 307 || w.Header().Get("Location") == "" || !strings.HasPrefix(p.Detail, want) {
-			t.Errorf("with reachable=%v, got %d %q; want a redirect that begins with %q", reachable, w.Code, p.Detail, want)
+			t.Errorf("with %s reachable, got %d %q; want a redirect that begins with %q", reachable, w.Code, p.Detail, want)
 		}
 	}
 }

@@ -96,6 +96,9 @@ func TestManual_AdviceCountsVotersAndNamesAMissingQuorum(t *testing.T) {
 	c.elect(t, "n1", "n2", "n3")
 	c.do(t, "add").expect(t, 0)
 	c.do(t, "timeout", "n2").expect(t, 0, "; n4 is not a voter")
+	c.do(t, "isolate", "n2").expect(t, 0)
+	c.do(t, "status").expect(t, 0, "the leader n2 cannot reach a majority; start an election")
+	c.do(t, "heal").expect(t, 0)
 	c.do(t, "pause", "n1").expect(t, 0)
 	const noQuorum = "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2 (n4 is not a voter)"
 	for _, command := range []string{"kill n2", "status", "timeout n3"} {

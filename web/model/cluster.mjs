@@ -85,14 +85,15 @@ export const connectedVoters = (cluster) => cluster.nodes.filter((node) => {
 });
 
 /**
- * Says why there is no quorum among the nodes that respond, as the start of a sentence. It returns '' if there may be one.
+ * Says why there is no quorum among the nodes that respond, as the start of a sentence. It returns '' if there may be one,
+ * or if no node responds, which says more about the browser's connection than about the cluster.
  * @param {Cluster} cluster
  */
 export function whyNoQuorum(cluster) {
   const { nodes, majority } = cluster;
   const voters = nodes.filter((node) => node.voter);
   const up = voters.filter(isUp).length;
-  if (voters.length === 0 || connectedVoters(cluster).length > 0) return '';
+  if (voters.length === 0 || !nodes.some(isUp) || connectedVoters(cluster).length > 0) return '';
   if (up >= majority) return `links are cut, so no voter reaches ${majority} of the ${voters.length} voters`;
   return `${up > 0 ? `only ${up}` : 'none'} of ${voters.length} voters ${up > 1 ? 'respond' : 'responds'}, and a majority is ${majority}`;
 }

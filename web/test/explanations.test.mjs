@@ -85,6 +85,8 @@ for (const [name, size, scene, caption, header] of [
   ['a leader has outlived its majority', 3, (n1, n2, n3) => [n2, n3], /^No quorum: only 1 of 3 voters responds/, /^No quorum, Leader: n1/],
   ['the last link is cut in one direction', 3, (n1, n2, n3) => cut(n2, 'out') && [n3], /^No quorum: links are cut/, /^No quorum/],
   ['the leader receives nothing', 3, (n1) => void cut(n1, 'in'), /^The leader n1 reaches only 1 of 3 voters/, /^Leader: n1/],
+  ['a follower receives nothing', 3, (n1, n2) => void cut(n2, 'in'), /^n2 reaches only 1 of 3 voters\.$/, /^Leader: n1/],
+  ['no node responds', 3, (...nodes) => nodes, /^No node responds to the web UI/, /^No node responds/],
   ['an entry was overwritten', 3, overwrite, /^Overwritten entry \(§5.3\): n2 replaced the uncommitted entry 4 of term 1/, /^Leader: n1/],
   ['a client has written since', 3, (n1, n2) => void [overwrite(n1, n2), n1.append(1500, 5, 2, 'acquire')], /^All nodes commit/, /^Leader: n1/],
 ]) {
@@ -101,6 +103,13 @@ test('a non-voter does not count towards a quorum', () => {
   const cluster = clusterAt(state.history, 2000);
   assert.match(captionOf({ ...state, cluster }), /^No quorum: only 1 of 3 voters responds/);
   assert.deepEqual(headline(cluster).map(({ text }) => text), ['No quorum', '1 of 3 voters up']);
+});
+
+test('nodes that are merely out of reach may have a quorum', () => {
+  const state = stateOf(3, (n1, n2) => [n1, n2]);
+  assert.doesNotMatch(captionOf(state), /may still grant/);
+  for (const node of state.cluster.nodes.slice(0, 2)) node.presence = 'unreachable';
+  assert.match(captionOf(state), /may still grant and expire leases/);
 });
 
 test('a request without a leader advises waiting only if an election can succeed', async (t) => {

@@ -71,7 +71,7 @@ func (c *cluster) timeout(word string) error {
 	case s.voters.has(node) && !s.connected().has(node):
 		c.printf("%s cannot reach a majority, and remains a candidate; %s", node, cmp.Or(c.noQuorumAdvice(s), "check the nodes with: "+c.command("status")))
 	default:
-		c.printf("%s has no majority so far, and remains a candidate; start another election with: %s", node, c.command("timeout NODE"))
+		c.printf("%s has not received a majority of the votes, and remains a candidate; %s", node, c.noLeaderAdvice(s))
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package clusterctl
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,17 +15,26 @@ import (
 
 // survey is the state of a cluster at one moment.
 type survey struct {
-	procs    processSet
-	statuses map[string]wire.Status // of the running nodes that have responded
-	voters   nodeList               // empty if no node has reported the members
+	procs     processSet
+	statuses  map[string]wire.Status // of the running nodes that have responded
+	voters    nodeList               // empty if no node has reported the members
+	lastTerms map[string]uint64      // the term of each node's last entry, if it is known
 }
 
 func (c *cluster) survey() survey {
-	s := survey{procs: c.processes()}
+	s := survey{procs: c.processes(), lastTerms: map[string]uint64{}}
 	s.statuses = c.statuses(s.procs.running())
+	responding := c.nodes.where(func(node string) bool { return s.statuses[node].ID != "" })
+	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
+	defer cancel()
+	for _, node := range responding {
+		if log, _ := c.api.Log(ctx, c.address(node), s.statuses[node].LastIndex, 1); len(log.Entries) > 0 {
+			s.lastTerms[node] = log.Entries[0].Term
+		}
+	}
 	var view wire.Cluster
-	if responding := c.nodes.where(func(node string) bool { return s.statuses[node].ID != "" }); len(responding) > 0 {
-		_ = c.request(http.MethodGet, s.longestLog(responding), "/v1/cluster", &view) // otherwise the voters are unknown
+	if len(responding) > 0 {
+		_ = c.request(http.MethodGet, s.mostUpToDate(responding), "/v1/cluster", &view) // otherwise the voters are unknown
 	}
 	for _, member := range view.Members {
 		if member.Suffrage == "voter" {
@@ -34,10 +44,15 @@ func (c *cluster) survey() survey {
 	return s
 }
 
-// longestLog returns the first of the nodes with the longest log. That node is the most likely to know
-// the current members, and to win an election.
-func (s survey) longestLog(nodes nodeList) string {
-	return slices.MaxFunc(nodes, func(a, b string) int { return cmp.Compare(s.statuses[a].LastIndex, s.statuses[b].LastIndex) })
+// mostUpToDate returns the first of the nodes whose log is the most up to date (section 5.4.1 of the Raft
+// paper). If a snapshot has replaced a last entry, its term is unknown, and only the indexes are compared.
+func (s survey) mostUpToDate(nodes nodeList) string {
+	return slices.MaxFunc(nodes, func(a, b string) int {
+		if termA, termB := s.lastTerms[a], s.lastTerms[b]; termA != termB && termA != 0 && termB != 0 {
+			return cmp.Compare(termA, termB)
+		}
+		return cmp.Compare(s.statuses[a].LastIndex, s.statuses[b].LastIndex)
+	})
 }
 
 func (s survey) majority() int           { return len(s.voters)/2 + 1 }
@@ -93,7 +108,7 @@ func (c *cluster) noQuorumAdvice(s survey) string {
 // noLeaderAdvice says what to do about a cluster that has no leader.
 func (c *cluster) noLeaderAdvice(s survey) string {
 	if candidates := s.connected(); c.is(manual) && len(candidates) > 0 {
-		return "start an election, for example with: " + c.command("timeout "+s.longestLog(candidates))
+		return "start an election, for example with: " + c.command("timeout "+s.mostUpToDate(candidates))
 	}
 	return cmp.Or(c.noQuorumAdvice(s), "check the nodes with: "+c.command("status"))
 }
@@ -101,10 +116,14 @@ func (c *cluster) noLeaderAdvice(s survey) string {
 // reportStandstill says what to do if the cluster will not serve requests without the user's help.
 func (c *cluster) reportStandstill(s survey) {
 	leaders := c.nodes.where(func(node string) bool { return s.statuses[node].Role == "leader" })
-	if advice := c.noQuorumAdvice(s); advice != "" {
+	switch advice := c.noQuorumAdvice(s); {
+	case advice != "":
 		c.printf("%s", advice)
-	} else if c.is(manual) && len(s.statuses) > 0 && len(leaders) == 0 {
+	case !c.is(manual) || len(s.statuses) == 0: // an election starts by itself, or nothing is known
+	case len(leaders) == 0:
 		c.printf("no running node is the leader; %s", c.noLeaderAdvice(s))
+	case len(s.voters) > 0 && !slices.ContainsFunc(leaders, s.connected().has):
+		c.printf("the leader %s cannot reach a majority; %s", leaders[0], c.noLeaderAdvice(s))
 	}
 }
 

@@ -17,6 +17,7 @@ func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
 	for name, test := range map[string]struct {
 		running, paused string
 		statuses        statuses
+		lastTerms       map[string]uint64
 		unknownVoters   bool
 		want            string // C stands for the command
 	}{
@@ -27,6 +28,10 @@ func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
 		"unknown voters":       {running: "n3", unknownVoters: true, want: "check the nodes with: C status"},
 		"a majority is dead":   {running: "n3", want: "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2; start voters with: C start n1 n2"},
 		"a majority is paused": {running: "n3", paused: "n1 n2", want: "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2; resume the paused voters with: C resume n1 n2"},
+		"a shorter log has a later term": {
+			running: "n2 n3", statuses: statuses{"n2": {LastIndex: 5}, "n3": {LastIndex: 4}}, lastTerms: map[string]uint64{"n2": 2, "n3": 3},
+			want: "start an election, for example with: C timeout n3",
+		},
 		"a nonvoter runs": {
 			running: "n3 n4",
 			want:    "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2 (n4 is not a voter); start voters with: C start n1 n2",
@@ -40,7 +45,7 @@ func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
 		if err := c.write(manual.file(), ""); err != nil {
 			t.Fatal(err)
 		}
-		s := survey{procs: processSet{}, statuses: test.statuses}
+		s := survey{procs: processSet{}, statuses: test.statuses, lastTerms: test.lastTerms}
 		if !test.unknownVoters {
 			s.voters = firstNodes(3)
 		}

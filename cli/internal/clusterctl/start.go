@@ -105,7 +105,9 @@ To delete it and start again: %s`, c.dir, len(c.nodes), size, c.command("start")
 	if len(procs) == len(c.nodes) {
 		c.startGateway()
 		c.unlock()
-		c.printf("the cluster is already running")
+		if len(procs.running()) > 0 { // otherwise the status says that the nodes are paused
+			c.printf("the cluster is already running")
+		}
 		c.reportFastFailover()
 		c.reportWebUI("the web UI is at")
 		return c.status()

@@ -1,7 +1,7 @@
 // The sentence below the logs. It explains the most notable thing that they show, in the terms of the Raft paper.
 
 import { refusalsOf } from '../../model/ballot.mjs';
-import { clusterAt, votersReached, whyNoQuorum } from '../../model/cluster.mjs';
+import { clusterAt, isUp, votersReached, whyNoQuorum } from '../../model/cluster.mjs';
 import { lastRequestAt, replacedEntries } from '../../model/log.mjs';
 import { leaderOfTerm, oldEntryOnMajority } from '../../model/replication.mjs';
 import { describeEntry, nameEntry } from '../../model/table.mjs';
@@ -35,20 +35,26 @@ export function footnote(logs, conflict) {
   if (node && replication && !ballot && node !== replication.leader) return followerNote(replication.leader.id, node.id);
   if (logs.parts) return note('Compared with the paper', logs.parts);
   if (logs.scripted) return 'Select a log cell to read its entry.';
-  const noQuorum = whyNoQuorum(cluster);
-  if (noQuorum) return note('No quorum', `${noQuorum}. Without a majority, a node can neither win an election nor commit an entry.`);
+  if (!cluster.nodes.some(isUp)) return 'No node responds to the web UI, so these logs may be out of date.';
+  if (whyNoQuorum(cluster)) return noQuorumNote(cluster);
   if (ballot) return splitVoteNote(cluster, ballot) || refusalNote(logs, ballot) || ballotNote(cluster, ballot);
   const rejected = replication?.exchanges.find(({ result }) => result === 'rejected');
   return (replication && rejected && rejectionNote(replication, rejected)) ||
     oldEntryNote(cluster, cellOf) ||
     conflictNote(logs, conflict) ||
     (cluster.groups.length > 1 && 'Only a group with a majority of the voters can commit. Entries that a minority stores remain uncommitted.') ||
-    leaderNote(cluster) ||
+    standstillNote(cluster) ||
     leaseNote(logs) ||
     (replication && repairNote(replication, cellOf)) ||
     replacementNote(logs) ||
     'All nodes commit the same entries in the same order. The leader commits a new entry once a majority, including the leader, has stored it.';
 }
+
+/** @param {Cluster} cluster */
+const noQuorumNote = (cluster) => note('No quorum', `${whyNoQuorum(cluster)}. `,
+  cluster.nodes.filter((node) => node.voter && node.presence === 'unreachable').length >= cluster.majority
+    ? 'These nodes cannot commit, but the others may be running out of the web UI’s reach, and may still grant and expire leases.'
+    : 'Without a majority, a node can neither win an election nor commit an entry.');
 
 /** @type {(leader: string, follower: string) => Child} */
 const followerNote = (leader, follower) => note(`Replication to ${follower} (§5.3)`,
@@ -133,13 +139,14 @@ function minorityText(cluster, id) {
 }
 
 /**
- * Explains why nothing is committed although there is a quorum.
+ * Explains why the leader or another node makes no progress although there is a quorum.
  * @param {Cluster} cluster
  */
-function leaderNote(cluster) {
+function standstillNote(cluster) {
   if (!cluster.leader) return 'No node is known to be the leader. Only a leader can append and commit entries.';
   const minority = minorityText(cluster, cluster.leader.id);
-  return minority && `The leader ${minority} It needs ${cluster.majority} to commit a new entry.`;
+  if (minority) return `The leader ${minority} It needs ${cluster.majority} to commit a new entry.`;
+  return cluster.nodes.filter(isUp).map(({ id }) => minorityText(cluster, id)).join(' ').trim();
 }
 
 /**

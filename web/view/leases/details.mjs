@@ -66,7 +66,7 @@ function timer(lease, clock) {
       h('b.num', { class: low && 'bad' }, Number.isNaN(left) ? unknown : `${cooling ? 'Reopens' : 'Expires'} in ${leftText(left, lease.ttl)}`),
       lease.ttl > 0 && h('span.dim.push', null, `${cooling ? 'Lock delay' : 'TTL'} ${ttlText(lease.ttl)}`)),
     h('div.row', null, ttlBar(fraction, cooling ? 'cooling' : '')),
-    h('p', null, clock.running ? outlook(lease) : noLeaderNote));
+    h('p', null, clock.running ? outlook(lease) : clock.hasLeader ? 'The new leader is taking over the timers.' : noLeaderNote));
 }
 
 /**

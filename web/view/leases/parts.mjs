@@ -9,7 +9,7 @@ import { h } from '../dom.mjs';
 
 /** @typedef {{t: number, running: boolean, hasLeader: boolean}} Clock The time on the screen, and whether timers run. */
 
-export const noLeaderNote = 'No lease can expire without a leader. The next leader restarts every TTL, unless the old one had already appended the expiry.';
+export const noLeaderNote = 'No leader is known, and only a leader expires leases. A new leader restarts every TTL, unless the expiry is already in its log.';
 
 export const unappliedNote = 'A node that has just started knows no leases until a leader tells it which entries are committed.';
 
