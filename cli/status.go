@@ -48,16 +48,20 @@ func (p *program) status(c *urfave.Context, a *access) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	cl, err := p.client(c, a)
+	cfg, err := p.config(c, a)
 	if err != nil {
 		return err
+	}
+	cl, err := client.NewAPI(cfg)
+	if err != nil {
+		return asUsageError(c, err)
 	}
 	defer cl.Close()
 	nodes := p.surveyNodes(c.Context, a, cl)
 	if a.json {
 		err = p.printNodesJSON(nodes)
 	} else {
-		err = p.printNodes(nodes, quorumNotes(nodes, membersUnlessLed(c.Context, cl, nodes)))
+		err = p.printNodes(nodes, quorumNotes(nodes, membersUnlessLed(c.Context, cfg, nodes)))
 	}
 	if err != nil {
 		return err
@@ -92,13 +96,21 @@ func checkOneLife(nodes []node) error {
 // membersUnlessLed requests the members, because a status does not say which peers are voters. It
 // returns no members if no node has responded, or if a known leader has responded. Outside manual
 // mode, a leader without a quorum soon steps down.
-func membersUnlessLed(ctx context.Context, cl *client.API, nodes []node) (members wire.Cluster) {
+func membersUnlessLed(ctx context.Context, cfg client.Config, nodes []node) (members wire.Cluster) {
 	responds := func(n node) bool { return n.err == nil }
 	isLed := func(n node) bool {
 		isItsLeader := func(other node) bool { return other.status.ID == n.status.Leader.ID }
 		return n.status.Leader != nil && !n.status.Manual && slices.ContainsFunc(nodes, isItsLeader)
 	}
-	if slices.ContainsFunc(nodes, responds) && !slices.ContainsFunc(nodes, isLed) {
+	if !slices.ContainsFunc(nodes, responds) || slices.ContainsFunc(nodes, isLed) {
+		return members
+	}
+	cfg.Servers = slices.Clone(cfg.Servers)
+	for _, n := range nodes { // do not wait for a silent node a second time
+		cfg.Servers = slices.DeleteFunc(cfg.Servers, func(server string) bool { return withoutScheme(server) == n.Address && !responds(n) })
+	}
+	if cl, err := client.NewAPI(cfg); err == nil {
+		defer cl.Close()
 		ctx, cancel := context.WithTimeout(ctx, client.DefaultTryTimeout)
 		defer cancel()
 		members, _ = cl.Cluster(ctx) // the table is useful without the members

@@ -25,7 +25,7 @@ func (c *cluster) survey() survey {
 	s := survey{procs: c.processes(), lastTerms: map[string]uint64{}}
 	s.statuses = c.statuses(s.procs.running())
 	responding := c.nodes.where(func(node string) bool { return s.statuses[node].ID != "" })
-	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, 2*statusTimeout)
 	defer cancel()
 	for _, node := range responding {
 		if log, _ := c.api.Log(ctx, c.address(node), s.statuses[node].LastIndex, 1); len(log.Entries) > 0 {
@@ -34,7 +34,7 @@ func (c *cluster) survey() survey {
 	}
 	var view wire.Cluster
 	if len(responding) > 0 {
-		_ = c.request(http.MethodGet, s.mostUpToDate(responding), "/v1/cluster", &view) // otherwise the voters are unknown
+		_ = c.request(ctx, http.MethodGet, s.mostUpToDate(responding), "/v1/cluster", &view) // otherwise the voters are unknown
 	}
 	for _, member := range view.Members {
 		if member.Suffrage == "voter" {
