@@ -138,8 +138,9 @@ func TestFieldsInURL_AreNamedOnlyIfTheBodyHasThem(t *testing.T) {
 		{"POST", "/v1/acquire?request_id=r&wait_ms=1000", 400, "wait_ms", "A POST takes wait_ms in a JSON body"},
 		{"GET", "/v1/registers/a?value=v", 400, "value", "A PUT takes value in a JSON body"},
 		{"GET", "/v1/acquire?request_id=r", 405, "", ""}, // also a parameter
-		{"POST", "/v1/acquire?consistency=stale", 400, "consistency", ""},
-		{"POST", "/v1/release?ttl_ms=1000", 400, "ttl_ms", ""},
+		{"POST", "/v1/acquire?ttl=5", 400, "ttl", "A POST takes its fields in a JSON body"},
+		{"POST", "/v1/release?ttl_ms=1000", 400, "ttl_ms", "A POST takes its fields in a JSON body"},
+		{"DELETE", "/v1/acquire?name=a", 405, "", ""},
 		{"GET", "/v1/leases?name=a", 400, "name", ""},
 		{"POST", "/v1/control?node=n1", 404, "", ""}, // the route is off
 	} {
