@@ -36,8 +36,10 @@ export function footnote(logs, conflict) {
   if (logs.parts) return note('Compared with the paper', logs.parts);
   if (logs.scripted) return 'Select a log cell to read its entry.';
   if (!cluster.nodes.some(isUp)) return 'No node responds to the web UI, so these logs may be out of date.';
+  const splitVote = ballot && splitVoteNote(cluster, ballot);
+  if (splitVote) return splitVote; // Not even a quorum could elect a leader in this term.
   if (whyNoQuorum(cluster)) return noQuorumNote(cluster);
-  if (ballot) return splitVoteNote(cluster, ballot) || refusalNote(logs, ballot) || ballotNote(cluster, ballot);
+  if (ballot) return refusalNote(logs, ballot) || ballotNote(cluster, ballot);
   const rejected = replication?.exchanges.find(({ result }) => result === 'rejected');
   return (replication && rejected && rejectionNote(replication, rejected)) ||
     oldEntryNote(cluster, cellOf) ||
@@ -95,7 +97,7 @@ const refusalRules = {
   log: ['Election restriction (§5.4.1)', 'In the paper too, a node votes only for a candidate whose log is at least as up to date as its own.'],
   voted: ['One vote per term (§5.2)', 'In the paper too, a node votes only once per term.'],
   term: ['Stale term (§5.1)', 'In the paper too, a node refuses every request of an earlier term.'],
-  following: ['Known leader', 'In the Raft library, a follower refuses until its own timer expires. The paper has a shorter wait (§6).'],
+  following: ['Known leader', 'In the Raft library, a follower refuses until its timer fires, after 1 to 3 timeouts. The paper waits for only one (§6).'],
   leading: ['Known leader', 'In the Raft library, a leader refuses other candidates until it steps down. That extends a rule of the paper (§6).'],
   rival: ['Rival candidate', 'A candidate grants no pre-vote for its own term. This rule is leasehold’s, not the paper’s or the library’s, and avoids split votes.'],
   unknown: ['Reason unknown', 'A response carries no reason, and the voter’s trace does not reveal it.'],
