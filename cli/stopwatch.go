@@ -39,7 +39,7 @@ gap between two successful responses as one of:
 Within one term, gaps shorter than half the heartbeat timeout are not reported. The command
 ends when --outages or --for is reached, or when you stop it. It then compares the outages
 with a model of Raft's timers. With fast failover, a silent leader is replaced sooner than
-the model predicts.`,
+the model predicts. The bound assumes an election timeout of at most 500 ms.`,
 		Flags: append([]urfave.Flag{
 			&urfave.IntFlag{Name: "outages", Destination: &f.outages, DefaultText: "no limit", Usage: "stop after `N` outages"},
 			&urfave.GenericFlag{Name: "for", Value: &f.limit, DefaultText: "no limit", Usage: "stop after `DURATION`"},

@@ -138,7 +138,8 @@ for timeout in 400 1600; do
 done
 say "   timeout    false alarms     median outage" "${rows[@]}"
 reveal "A follower notices the silence after one to three timeouts. The votes and the new leader's first" \
-  "entries then take several round trips, regardless of the timeout. A short timeout also has a cost:" \
+  "entries then usually take several round trips. If the only node that can win has asked too early," \
+  "it waits for up to two more timeouts. A short timeout also has a cost:" \
   "two nodes more often become candidates at the same time. Such a split vote makes an outage longer."
 
 chapter "Your choice"
