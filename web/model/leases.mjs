@@ -74,7 +74,14 @@ export const remaining = ({ ttl, startedAt }, t) => Math.min(ttl, Math.max(0, st
  * @param {{term: number} | null} leader
  * @param {number} term The term of the latest event, or 0 if that is unknown.
  */
-export const timersRun = (leader, term) => leader !== null && (term === 0 || leader.term <= term);
+export const timersRun = (leader, term) => leader !== null && (term === 0 || leader.term === term);
+
+/**
+ * Reports whether there is a leader that no later leader is known to have replaced.
+ * @param {{term: number} | null} leader
+ * @param {number} term The term of the latest event, or 0 if that is unknown.
+ */
+export const isLed = (leader, term) => leader !== null && leader.term >= term;
 
 /** @param {Received} event A late event may be minutes old, so its arrival says nothing about the timer. */
 const restart = (event) => ({ startedAt: event.late ? NaN : event.arrivedAt });

@@ -20,6 +20,7 @@ import { stepIndex, stepsBetween } from './steps.mjs';
  * @property {string[]} voters The other nodes whose votes it had when it won.
  * @property {string} predecessor The last leader that the winner knew, or ''.
  * @property {number} lostAt When that leader fell silent, was cut off or stepped down. NaN if that is unknown.
+ * @property {boolean} [sinceStepDown] Whether lostAt is the time at which that leader stepped down.
  *   The duration of a failover counts from this time.
  * @property {boolean} manual Whether the user started the election, so that the time since the loss means nothing.
  */
@@ -63,6 +64,7 @@ export function milestones(history, now) {
     if (milestone.kind === 'elected') {
       const times = [cuts, losses].flatMap((map) => map.get(milestone.predecessor) ?? []);
       milestone.lostAt = times.length > 0 && !milestone.manual ? Math.min(...times) : NaN;
+      milestone.sinceStepDown = all.some(({ kind, t }) => kind === 'stepped-down' && t === milestone.lostAt);
       cuts.clear();
       losses.clear();
     } else if (milestone.kind === 'stepped-down' || (milestone.kind === 'silent' && milestone.wasLeader && !milestone.bound)) {

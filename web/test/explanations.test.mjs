@@ -7,10 +7,13 @@ import { currentBallot } from '../model/ballot.mjs';
 import { clusterAt } from '../model/cluster.mjs';
 import { storyAt } from '../model/fencing.mjs';
 import { record } from '../model/history.mjs';
+import { isLed, timersRun } from '../model/leases.mjs';
 import { voteMessages } from '../model/messages.mjs';
+import { milestones } from '../model/milestones.mjs';
 import { cellFinder } from '../model/table.mjs';
 import { Api } from '../net/api.mjs';
 import { footnote } from '../view/cluster/footnote.mjs';
+import { replaySummary } from '../view/cluster/replay.mjs';
 import { versusCard } from '../view/fencing/versus.mjs';
 import { headline } from '../view/header.mjs';
 import { fakeNodes, pollAll } from './raftfixtures.mjs';
@@ -73,6 +76,15 @@ test('a ballot without a refusal is not explained by a rule for refusals', () =>
   }
 });
 
+test('a tie is a split vote even if a dead voter could still break it', () => {
+  const state = stateOf(3, (n1, ...candidates) => {
+    for (const node of candidates) node.vote(1000, 3, node.id);
+    return [n1];
+  });
+  const caption = captionOf(state, { candidate: 'n2', preVote: false, term: 3, began: 0, messages: [] });
+  assert.match(caption, /^Split vote \(§5.2\): n2 has 1 vote and n3 has 1 vote, .* so nobody can win term 3 without n1\.$/);
+});
+
 const overwrite = (n1, n2) => {
   n2.append(100, 4, 1, 'acquire');
   n1.append(900, 4, 2, 'acquire');
@@ -85,7 +97,8 @@ for (const [name, size, scene, caption, header] of [
   ['a leader has outlived its majority', 3, (n1, n2, n3) => [n2, n3], /^No quorum: only 1 of 3 voters responds/, /^No quorum, Leader: n1/],
   ['the last link is cut in one direction', 3, (n1, n2, n3) => cut(n2, 'out') && [n3], /^No quorum: links are cut/, /^No quorum/],
   ['the leader receives nothing', 3, (n1) => void cut(n1, 'in'), /^The leader n1 reaches only 1 of 3 voters/, /^Leader: n1/],
-  ['a follower receives nothing', 3, (n1, n2) => void cut(n2, 'in'), /^n2 reaches only 1 of 3 voters\.$/, /^Leader: n1/],
+  ['a follower receives nothing', 3, (n1, n2) => void cut(n2, 'in'), /^A cut link keeps the leader n1 from replicating to n2\./, /^Leader: n1/],
+  ['only the link to the leader is cut', 3, (n1, n2) => void cut(n2, 'both', 'n1'), /^A cut link keeps the leader n1 from replicating to n2\./, /^Leader: n1/],
   ['no node responds', 3, (...nodes) => nodes, /^No node responds to the web UI/, /^No node responds/],
   ['an entry was overwritten', 3, overwrite, /^Overwritten entry \(§5.3\): n2 replaced the uncommitted entry 4 of term 1/, /^Leader: n1/],
   ['a client has written since', 3, (n1, n2) => void [overwrite(n1, n2), n1.append(1500, 5, 2, 'acquire')], /^All nodes commit/, /^Leader: n1/],
@@ -134,5 +147,22 @@ test('a client that has given up a lease which the log still grants has a false 
     const card = JSON.stringify(versusCard(storyAt({ watch, diaries: [diary] }, 7000), watch, 0, hasLeader, {}));
     for (const pattern of expected) assert.match(card, pattern);
     assert.doesNotMatch(card, / of 5 s/);
+  }
+});
+
+test('a replaced leader runs no timer', () => {
+  assert.deepEqual([2, 3, 4].map((term) => [isLed({ term }, 3), timersRun({ term }, 3)]), [[false, false], [true, true], [true, false]]);
+});
+
+test('the duration of a failover says if it counts from a step-down', () => {
+  const ballots = [{ candidate: 'n2', term: 3, preVote: false, began: 1500, messages: [{ request: {} }] }];
+  for (const [crashes, expected] of [[true, /^The failover took/], [false, /^After n1 stepped down, the failover took 500 ms/]]) {
+    const { history } = stateOf(3, (n1, n2) => {
+      n2.become(1500, 'candidate');
+      n2.vote(1501, 3, 'n2');
+      n2.become(1510, 'leader', 'n2');
+      return crashes ? [n1] : n1.become(1000, 'follower');
+    });
+    assert.match(replaySummary({ election: milestones(history, 2000).findLast(({ kind }) => kind === 'elected'), ballots }), expected);
   }
 });

@@ -37,7 +37,7 @@ export function footnote(logs, conflict) {
   if (logs.scripted) return 'Select a log cell to read its entry.';
   if (!cluster.nodes.some(isUp)) return 'No node responds to the web UI, so these logs may be out of date.';
   const splitVote = ballot && splitVoteNote(cluster, ballot);
-  if (splitVote) return splitVote; // Not even a quorum could elect a leader in this term.
+  if (splitVote) return splitVote;
   if (whyNoQuorum(cluster)) return noQuorumNote(cluster);
   if (ballot) return refusalNote(logs, ballot) || ballotNote(cluster, ballot);
   const rejected = replication?.exchanges.find(({ result }) => result === 'rejected');
@@ -55,7 +55,7 @@ export function footnote(logs, conflict) {
 /** @param {Cluster} cluster */
 const noQuorumNote = (cluster) => note('No quorum', `${whyNoQuorum(cluster)}. `,
   cluster.nodes.filter((node) => node.voter && node.presence === 'unreachable').length >= cluster.majority
-    ? 'These nodes cannot commit, but the others may be running out of the web UI’s reach, and may still grant and expire leases.'
+    ? 'These nodes cannot commit, but the others may be running where the web UI cannot reach them, and may still grant and expire leases.'
     : 'Without a majority, a node can neither win an election nor commit an entry.');
 
 /** @type {(leader: string, follower: string) => Child} */
@@ -79,17 +79,23 @@ function cellNote(cellOf, node, index) {
 }
 
 /**
- * Explains an election that none of its candidates can win any more.
+ * Explains an election that no candidate can win with the votes of the nodes that respond.
  * @param {Cluster} cluster
  * @param {Ballot} ballot
  */
-function splitVoteNote({ nodes, majority }, { term, preVote }) {
+function splitVoteNote(cluster, { term, preVote }) {
+  const { nodes, majority } = cluster;
   const voters = nodes.filter((node) => node.voter);
   const votes = voters.flatMap((node) => (node.term === term && node.vote) || []);
   const tally = [...new Set(votes)].map((id) => ({ id, received: votes.filter((vote) => vote === id).length }));
-  if (preVote || tally.length < 2 || tally.some(({ received }) => received + voters.length - votes.length >= majority)) return null;
+  const undecided = voters.filter((node) => node.term !== term || !node.vote);
+  const canDecide = (/** @type {NodeView[]} */ others) => tally.some(({ received }) => received + others.length >= majority);
+  if (preVote || tally.length < 2 || canDecide(undecided.filter(isUp))) return null;
+  const isOpen = canDecide(undecided);
+  if (isOpen && whyNoQuorum(cluster)) return null;
+  const silent = list(undecided.filter((node) => !isUp(node)).map(({ id }) => id));
   return note('Split vote (§5.2)', `${list(tally.map(({ id, received }) => `${id} has ${count(received, 'vote')}`))}, but a majority is ${majority}. `,
-    `A node votes only once per term, so term ${term} will have no leader.`);
+    `A node votes only once per term, so ${isOpen ? `nobody can win term ${term} without ${silent}` : `term ${term} will have no leader`}.`);
 }
 
 /** @type {Record<Rule, [heading: string, explanation: string]>} */
@@ -97,7 +103,7 @@ const refusalRules = {
   log: ['Election restriction (§5.4.1)', 'In the paper too, a node votes only for a candidate whose log is at least as up to date as its own.'],
   voted: ['One vote per term (§5.2)', 'In the paper too, a node votes only once per term.'],
   term: ['Stale term (§5.1)', 'In the paper too, a node refuses every request of an earlier term.'],
-  following: ['Known leader', 'In the Raft library, a follower refuses until its timer fires, after 1 to 3 timeouts. The paper waits for only one (§6).'],
+  following: ['Known leader', 'In the Raft library, a follower refuses until its timer fires, after 1 to 3 timeouts of silence. The paper waits for one (§6).'],
   leading: ['Known leader', 'In the Raft library, a leader refuses other candidates until it steps down. That extends a rule of the paper (§6).'],
   rival: ['Rival candidate', 'A candidate grants no pre-vote for its own term. This rule is leasehold’s, not the paper’s or the library’s, and avoids split votes.'],
   unknown: ['Reason unknown', 'A response carries no reason, and the voter’s trace does not reveal it.'],
@@ -148,7 +154,9 @@ function standstillNote(cluster) {
   if (!cluster.leader) return 'No node is known to be the leader. Only a leader can append and commit entries.';
   const minority = minorityText(cluster, cluster.leader.id);
   if (minority) return `The leader ${minority} It needs ${cluster.majority} to commit a new entry.`;
-  return cluster.nodes.filter(isUp).map(({ id }) => minorityText(cluster, id)).join(' ').trim();
+  const { nodes, leader, blocked } = cluster;
+  const cutOff = nodes.filter((node) => isUp(node) && node !== leader && (blocked(node.id, leader.id) || blocked(leader.id, node.id))).map(({ id }) => id);
+  return cutOff.length > 0 && `A cut link keeps the leader ${leader.id} from replicating to ${list(cutOff)}. It can still commit, because it reaches a majority.`;
 }
 
 /**

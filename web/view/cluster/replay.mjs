@@ -38,7 +38,8 @@ export function replaySummary({ election, ballots }) {
   const began = (preVote ?? vote)?.began;
   if (!election || began === undefined) return `Every arrow is a real message. ${idle}`;
   if (!(election.lostAt < began)) return `The election took ${duration(election.t - began)}. ${idle}`;
-  return `The failover took ${duration(began - election.lostAt)} of waiting and ${duration(election.t - began)} of voting. ${idle}`;
+  // A leader steps down well after its followers have lost contact, so their whole wait is then unknown.
+  return `${election.sinceStepDown ? `After ${election.predecessor} stepped down, the` : 'The'} failover took ${duration(began - election.lostAt)} of waiting and ${duration(election.t - began)} of voting. ${idle}`;
 }
 
 /**

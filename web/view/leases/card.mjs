@@ -1,7 +1,7 @@
 // The Leases card of the Cluster view: up to three leases, now or at an earlier time.
 
 import { cardRows, summarize } from '../../model/leasepast.mjs';
-import { timersRun } from '../../model/leases.mjs';
+import { isLed, timersRun } from '../../model/leases.mjs';
 import { number } from '../../model/words.mjs';
 import { button, cardHead, userText } from '../controls.mjs';
 import { fieldsOf } from '../dialogs.mjs';
@@ -43,7 +43,8 @@ export function leaseCard(app, options) {
   app.leases.show({ prefix: '', selected, visible, queues: true });
   if (first && live) return firstLease(app, select);
 
-  const clock = { t: cluster.t, running: timersRun(cluster.leader, summary?.term ?? 0), hasLeader: cluster.leader !== null };
+  const term = summary?.term ?? 0;
+  const clock = { t: cluster.t, running: timersRun(cluster.leader, term), hasLeader: isLed(cluster.leader, term) };
   const column = (/** @type {string} */ name) => rows.length > 0 && h('span.wide', { 'aria-hidden': true }, name);
   return h('section.card.list', { 'aria-label': 'Leases', tabindex: -1 },
     h('div.lease.titles', null,
@@ -53,7 +54,7 @@ export function leaseCard(app, options) {
         live && button('Acquire', () => askToAcquire(app, select), { icon: 'plus', class: 'small push' }))),
     rows.map((lease) => row(lease, clock, options)),
     rows.length === 0 && h('p.lease-note', null, live && !summary && cluster.manual && !app.history.life ? unappliedNote : emptyNote(summary, live)),
-    rows.length > 0 && rows.length < maxRows && !cluster.leader && h('p.foot', null, noLeaderNote));
+    rows.length > 0 && rows.length < maxRows && !clock.hasLeader && h('p.foot', null, noLeaderNote));
 }
 
 /**

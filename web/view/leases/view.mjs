@@ -2,7 +2,7 @@
 
 import { clusterAt, isUp } from '../../model/cluster.mjs';
 import { listLeases } from '../../model/leaselist.mjs';
-import { maxLeases, timersRun } from '../../model/leases.mjs';
+import { isLed, maxLeases, timersRun } from '../../model/leases.mjs';
 import { isValidPrefix, nameRule } from '../../model/names.mjs';
 import { count, number } from '../../model/words.mjs';
 import { button, searchField, userText } from '../controls.mjs';
@@ -65,7 +65,7 @@ export class LeasesView {
     const { table } = app.leases;
     if (this.#life !== app.history.life) [this.#life, this.#selected] = [app.history.life, ''];
     const { leader } = app.cluster;
-    const clock = { t: app.now, running: timersRun(leader, table.term), hasLeader: leader !== null };
+    const clock = { t: app.now, running: timersRun(leader, table.term), hasLeader: isLed(leader, table.term) };
     const listing = this.#list(clock);
     const { rows } = listing;
 
