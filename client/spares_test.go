@@ -3,11 +3,13 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -232,6 +234,40 @@ func TestSpares_BusyProgramAwaitsItsProbesInsteadOfRetrying(t *testing.T) {
 			t.Errorf("the dead server has received %d requests, want 1", l.count(entry))
 		}
 	})
+}
+
+// A busy program waits for 20 times its scheduling delay, which here is longer than a renewal looks for the leader.
+func TestSpares_BusyHolderLeavesItsOnlyServerWhenItFreezes(t *testing.T) {
+	for _, ttl := range []time.Duration{30 * time.Second, time.Minute, 5 * time.Minute} {
+		for _, delay := range []time.Duration{160 * time.Millisecond, 200 * time.Millisecond, 240 * time.Millisecond} {
+			t.Run(fmt.Sprint(ttl, "/", delay), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					l := newLayout()
+					c := l.client(t, Config{Key: "secret"})
+					c.api.ownDelay = func() time.Duration { return delay }
+					held := mustAcquire(t, c, "x", AcquireOptions{TTL: ttl})
+					var frozenAt atomic.Pointer[time.Time]
+					l.put(slowBy(delay, l.node), "b:1", "c:1")
+					l.put(func(r *http.Request) (*http.Response, error) {
+						if r.URL.Path == "/v1/renew" {
+							frozenAt.CompareAndSwap(nil, new(time.Now()))
+						}
+						if frozenAt.Load() != nil {
+							return hang(r)
+						}
+						return l.node(r)
+					}, entry, "a:1")
+
+					for before := held.Deadline(); held.Deadline().Equal(before) && held.Err() == nil; {
+						time.Sleep(10 * time.Millisecond)
+					}
+					if took := time.Since(*frozenAt.Load()); took > 7*time.Second || held.Err() != nil {
+						t.Errorf("the renewal took %v, and the lease's error is %v; want at most 7s and no error", took, held.Err())
+					}
+				})
+			})
+		}
+	}
 }
 
 func TestSpares_GetNothingWhileTheGivenServerServes(t *testing.T) {
