@@ -155,6 +155,24 @@ func TestFolder_WrongFirstIndex_IsDamageIfItHidesAnEntry(t *testing.T) {
 	wantDamage(t, "Open", reopenWith("4", "5"), "log/ or its list in raft.db is damaged: entry 4")
 }
 
+// A restored cluster has huge indexes. If its first index reads as zero, a list of all indexes would exhaust the memory.
+func TestFolder_MissingFirstIndexAfterARestore_Opens(t *testing.T) {
+	const restored = 1 << 50
+	f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger()}
+	s, err := f.Open()
+	succeed(t, err)
+	succeed(t, s.Stable.SetUint64([]byte(termKey), 1), takeSnapshot(s, restored))
+	succeed(t, s.Log.StoreLog(&raft.Log{Index: restored + 1, Term: 1}))
+	succeed(t, s.Save(Identity{ID: "n1", Incarnation: "i", Formed: true}), s.Close())
+	before := string(contentOf(t, f))
+	after := strings.ReplaceAll(before, `"MinIndex"`, `"MinIndey"`)
+	if after == before {
+		t.Fatal("raft.db does not contain the name MinIndex")
+	}
+	succeed(t, os.WriteFile(f.path(databaseFile), []byte(after), 0o600))
+	succeed(t, reopen(f))
+}
+
 // The power fails before and after each fsync of a directory, and during and after each write of the
 // record. Package segments tests the steps inside a change of the log.
 func TestRecord_PowerCutAtAnyStep_NeverRefuses(t *testing.T) {
