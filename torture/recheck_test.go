@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +47,13 @@ func TestRecheck_WithoutSchedule(t *testing.T) {
 				t.Errorf("%s is %q, want %q: %+v", tc.property, got.Status, tc.want, got.Violations)
 			}
 		})
+	}
+}
+
+func TestRecheck_KilledRun_NamesItsWiderMargin(t *testing.T) {
+	missing := strings.Join(recheckRecords(t, nil).Missing, "\n")
+	if want := "allow an expiry after half of the TTL"; !strings.Contains(missing, want) {
+		t.Errorf("the report lists %q as missing, want %q", missing, want)
 	}
 }
 
