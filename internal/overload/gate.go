@@ -3,8 +3,8 @@
 // A queue absorbs a burst, but it cannot absorb a lasting overload. It only delays all work, until
 // renewals arrive too late and clients retry requests that are still queued. So a [Gate] refuses new
 // work while the queue in front of a resource is slow. Renewals, releases, expiries and the messages
-// between nodes pass no gate, so new work cannot delay them for long. Nothing limits the holders'
-// own retries, which can delay Raft; see "Large fleets" in docs/operate/README.md.
+// between nodes pass no gate, so they are never refused. No gate limits the cost of receiving requests, so
+// the retries of a large fleet can still delay Raft; see "Large fleets" in docs/operate/README.md.
 //
 //	resource    queue           new work                              gate in
 //	log         the proposer's  acquires, register writes             cluster/commandchecks.go
