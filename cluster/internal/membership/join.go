@@ -216,8 +216,9 @@ func (m *Manager) knownAddresses() []string {
 		all = append(all, string(s.Address))
 	}
 	all = append(all, m.configuredAddresses()...)
-	for _, p := range peersOf(m.node.Identity().FoundersAt) {
-		if p.ID != p.Address { // A stranger at an address of the earlier life must not get the credential.
+	me := m.node.Identity()
+	for _, p := range peersOf(me.FoundersAt) {
+		if !isOldAddress(me, p.ID) { // A stranger at an address of the earlier life must not get the credential.
 			all = append(all, p.Address)
 		}
 	}
