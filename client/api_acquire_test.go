@@ -17,7 +17,7 @@ func TestAPI_Acquire_ConcurrentAttemptsDoNotRace(t *testing.T) {
 				if r.URL.Path != "/v1/acquire" {
 					return hang(r)
 				}
-				time.Sleep(hedgeAfter + minProbePause) // redirect just when a probe finds the leader
+				time.Sleep(hedgeAfter + minQueryPause) // redirect just when a leader query finds the leader
 				redirected = true
 				return follows("b:2")(r)
 			}

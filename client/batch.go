@@ -276,7 +276,7 @@ func (b *batcher) send(ctx context.Context, s *batchRequest, end func()) {
 			}
 			return
 		}
-		// The address has lost the key, so the calls must reach it through a redirect or after a probe.
+		// The address has lost the key, so the calls must reach it through a redirect or after a verification.
 		o = outcome{verdict: noEffect, err: unreachable(b.server, fmt.Errorf("a batch was refused with the status %d", o.status))}
 	}
 	each := o.split(s.calls)

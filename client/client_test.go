@@ -258,7 +258,7 @@ func TestReporter_KeepsTheLatestErrors(t *testing.T) {
 	})
 }
 
-// Close does not wait for a cancelled renewal, which may be just about to start a probe.
+// Close does not wait for a cancelled renewal, which may be just about to start a leader query.
 func TestClient_Close_CancelsASharedRequestThatStartsLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
@@ -268,7 +268,7 @@ func TestClient_Close_CancelsASharedRequestThatStartsLater(t *testing.T) {
 			t.Fatal(err)
 		}
 		closed := time.Now()
-		c.api.fetchStatus(c.api.sharedContext(), "http://"+entry, probeTimeout)
+		c.api.fetchStatus(c.api.sharedContext(), "http://"+entry, queryTimeout)
 		if took := time.Since(closed); took > 0 {
 			t.Errorf("a request stayed open for %v after Close, want 0", took)
 		}

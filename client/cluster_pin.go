@@ -27,7 +27,7 @@ import (
 //
 //	unknown ──▶ provisional ── a leader's confirmation, or a vote ──▶ settled ◀─┐
 //	                                                                     │      │ move, or stay
-//	                                              a successor responds ──┴─▶ member probe
+//	                                              a successor responds ──┴─▶ member check
 //
 // At first, every request lists the given servers. A leader confirms the list if it is certain that
 // its cluster would win a vote, which settles the pin. Otherwise it refuses the request, and the client
@@ -39,15 +39,15 @@ import (
 // larger cluster, since a node that was set up again forms a cluster of one node.
 //
 // A settled pin moves only to a successor: another life of the same cluster, or a cluster to which
-// a majority of the given servers belong. Before the pin moves, the client runs a member probe,
-// which contacts every known server, including the spares. The pin moves at the end of the probe, unless a member of the
-// pinned cluster has responded to any request since the probe began.
+// a majority of the given servers belong. Before the pin moves, the client runs a member check,
+// which contacts every known server, including the spares. The pin moves at the end of the check, unless a member of the
+// pinned cluster has responded to any request since the check began.
 //
 // A host name with several addresses has one vote, for the cluster that at least half of its
 // responding addresses report. With Config.ClusterID, the same rules choose among the lives of that
 // one cluster.
 //
-// Calls share the vote and the member probe. Both continue after those calls have ended, so
+// Calls share the vote and the member check. Both continue after those calls have ended, so
 // that callers with short timeouts succeed eventually. Closing the API ends both without a
 // decision.
 
@@ -102,7 +102,7 @@ type clusterPin struct {
 	sizes     map[origin]int    // number of nodes, as far as a poll has shown it
 	hasLeader map[string]bool   // by cluster ID, as far as a poll has shown it
 	vote      *poll             // the vote in progress, or nil
-	probe     *poll             // the member probe in progress, or nil
+	check     *poll             // the member check in progress, or nil
 }
 
 func newClusterPin(list *serverList, required string) *clusterPin {
@@ -170,7 +170,7 @@ func (p *clusterPin) admits(server string) bool {
 }
 
 // checkOrigin returns an error unless a response comes from the pinned cluster. If the decision
-// needs a vote or a member probe, checkOrigin waits for it.
+// needs a vote or a member check, checkOrigin waits for it.
 func (api *API) checkOrigin(ctx context.Context, server string, from origin) *Error {
 	if from.cluster == "" {
 		return nil
@@ -181,7 +181,7 @@ func (api *API) checkOrigin(ctx context.Context, server string, from origin) *Er
 	if api.pin.observe(server, from) {
 		return nil
 	}
-	if r := api.joinMemberProbe(from); r != nil {
+	if r := api.joinMemberCheck(from); r != nil {
 		select {
 		case <-r.done:
 		case <-ctx.Done():
@@ -223,9 +223,9 @@ func (api *API) awaitVote(ctx context.Context) bool {
 	}
 }
 
-// joinMemberProbe returns the member probe in progress or starts a new probe. It returns nil if the
+// joinMemberCheck returns the member check in progress or starts a new check. It returns nil if the
 // origin does not qualify as a successor.
-func (api *API) joinMemberProbe(successor origin) *poll {
+func (api *API) joinMemberCheck(successor origin) *poll {
 	p := api.pin
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -233,7 +233,7 @@ func (api *API) joinMemberProbe(successor origin) *poll {
 		successor.cluster != p.origin.cluster && 2*p.votesLocked(successor) <= len(p.servers.given) {
 		return nil
 	}
-	return api.joinPollLocked(&p.probe, memberProbeTimeout, func(bool) {
+	return api.joinPollLocked(&p.check, memberCheckTimeout, func(bool) {
 		p.moves.Add(1)
 		api.tracker.sawMove(p.origin, successor) // before any response of the successor is accepted
 		p.origin = successor
@@ -246,7 +246,7 @@ func (p *clusterPin) cancelPolls() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.vote.stop()
-	p.probe.stop()
+	p.check.stop()
 }
 
 // observe records the origin of a response that has just arrived, and reports whether the response
@@ -270,7 +270,7 @@ func (p *clusterPin) observe(server string, from origin) bool {
 		return false
 	}
 	p.origin.life = cmp.Or(p.origin.life, from.life)
-	p.probe.stop()
+	p.check.stop()
 	return true
 }
 

@@ -101,7 +101,7 @@ func TestClient_MovesOnlyWhenNoMemberResponds(t *testing.T) {
 }
 
 // The client moves to a restored cluster even if only one of its three servers responds. Each call
-// times out before the silent members count as gone, so the probe of the members must outlive the
+// times out before the silent members count as gone, so the member check must outlive the
 // calls.
 func TestAPI_FollowsARestoreDespiteShortTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -37,7 +37,7 @@ func (m machines) client(config Config) *API {
 // connect makes an API use this network.
 func (m machines) connect(api *API) {
 	m.t.Cleanup(func() {
-		api.Close()     // ends the probes
+		api.Close()     // ends the requests that belong to no call
 		synctest.Wait() // Close ends a dial only after its request has ended
 		api.Close()
 	})

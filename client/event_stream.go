@@ -167,7 +167,7 @@ func (s *eventStream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Erro
 		s.leaderAt, s.sawLeader = time.Now(), true
 		return nil, definitive
 	}
-	w.api.probeSpares(nil)
+	w.api.verifySpares(nil)
 	if time.Since(s.leaderAt) >= leaderTimeout && (w.needLeader || len(w.api.servers.all()) > 1) {
 		return &Error{
 			Problem: wire.Problem{Code: "no_leader", Detail: fmt.Sprintf("%s: the node has had no leader for %v", host(s.server), leaderTimeout)},

@@ -35,7 +35,7 @@ func serve(t *testing.T, handle func(n int, w http.ResponseWriter, r *http.Reque
 	f.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if r.URL.Path == "/v1/status" && !f.handlesStatus {
-			respondJSON(w, http.StatusOK, wire.Status{}) // a probe finds a live node that knows no leader
+			respondJSON(w, http.StatusOK, wire.Status{}) // a leader query finds a live node that knows no leader
 			return
 		}
 		f.mu.Lock()

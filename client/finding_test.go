@@ -77,18 +77,18 @@ func (c *trio) client(t *testing.T, prefix string) *Client {
 }
 
 // The manual promises that a lease survives an outage of almost 0.6 × TTL. That must hold even if the
-// client's probes for the new leader fail.
-func TestClient_LeaderFreezes_LeaseSurvivesWithoutProbes(t *testing.T) {
+// client's leader queries fail.
+func TestClient_LeaderFreezes_LeaseSurvivesWithoutLeaderQueries(t *testing.T) {
 	const ttl = 2 * time.Second
-	for _, obstacle := range []string{"lost probes", "refused probes", "unreachable addresses"} {
+	for _, obstacle := range []string{"lost leader queries", "refused leader queries", "unreachable addresses"} {
 		for seed := range uint64(20) {
 			synctest.Test(t, func(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, 1))
-				c := &trio{noStatus: obstacle == "refused probes", onlyAliases: obstacle == "unreachable addresses"}
+				c := &trio{noStatus: obstacle == "refused leader queries", onlyAliases: obstacle == "unreachable addresses"}
 				l := mustAcquire(t, c.client(t, "alias"), "x", AcquireOptions{TTL: ttl})
 				time.Sleep(ttl + time.Duration(random.Int64N(int64(ttl))))
 				c.frozen[0].Store(true)
-				c.cut.Store(obstacle == "lost probes")
+				c.cut.Store(obstacle == "lost leader queries")
 				time.Sleep(ttl * 59 / 100)
 				c.leader.Store(1 + random.Int64N(2))
 				c.cut.Store(false)

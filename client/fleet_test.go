@@ -188,7 +188,7 @@ func TestClient_LeaderFreezes_AcquireSucceedsSoonAfterTheElection(t *testing.T) 
 						}
 						got := spent.take()
 						if got[fmt.Sprint("/v1/acquire ", leader+1)] != 1 || total(got, "/v1/status") > 4 || total(got, "dial") > 4 {
-							t.Errorf("the client caused %v, want one acquire at the frozen node, at most 4 probes and 4 dials", got)
+							t.Errorf("the client caused %v, want one acquire at the frozen node, at most 4 leader queries and 4 dials", got)
 						}
 					})
 				})
@@ -209,7 +209,7 @@ func TestClient_LeaderFreezes_HolderCostsFewRequests(t *testing.T) {
 			time.Sleep(DefaultTTL)
 			got := spent.take()
 			if l.State() != Held || got["/v1/renew 1"] != 1 || total(got, "/v1/status") > 2 || total(got, "dial") > 2 {
-				t.Errorf("freeze after %v: the lease is %v, and the client caused %v; want one lost renewal, at most 2 probes and 2 dials", at, l.State(), got)
+				t.Errorf("freeze after %v: the lease is %v, and the client caused %v; want one lost renewal, at most 2 leader queries and 2 dials", at, l.State(), got)
 			}
 		})
 	}
@@ -224,12 +224,12 @@ func TestClient_SlowLeader_HolderKeepsItsConnections(t *testing.T) {
 		got := spent.take()
 		renewals := got["/v1/renew 1"]
 		if l.Err() != nil || renewals > 23 || total(got, "/v1/renew") != renewals || total(got, "/v1/status") > 3*renewals || total(got, "dial") > 0 {
-			t.Errorf("the lease has the error %v, and the client caused %v; want no repeated renewal, at most 3 probes for each, and no dial", l.Err(), got)
+			t.Errorf("the lease has the error %v, and the client caused %v; want no repeated renewal, at most 3 leader queries for each, and no dial", l.Err(), got)
 		}
 	})
 }
 
-func TestClient_SlowLeader_LateCallsShareProbes(t *testing.T) {
+func TestClient_SlowLeader_LateCallsShareLeaderQueries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, spent := counted(t, Config{}, slowBy(2*time.Second, confirming(leaderOf("c1", 1))), following(0), following(0))
 		var calls sync.WaitGroup
@@ -243,8 +243,8 @@ func TestClient_SlowLeader_LateCallsShareProbes(t *testing.T) {
 		}
 		calls.Wait()
 		got := spent.take()
-		if probes := total(got, "/v1/status"); total(got, "/v1/leases") != 100 || probes == 0 || probes > 30 || got["dial 2"]+got["dial 3"] != 2 {
-			t.Errorf("100 reads in 3 s caused %v, want no repetition, at most 30 probes, and one dial of each follower", got)
+		if queries := total(got, "/v1/status"); total(got, "/v1/leases") != 100 || queries == 0 || queries > 30 || got["dial 2"]+got["dial 3"] != 2 {
+			t.Errorf("100 reads in 3 s caused %v, want no repetition, at most 30 leader queries, and one dial of each follower", got)
 		}
 	})
 }
@@ -274,7 +274,7 @@ func TestClient_WaitersAtAHealthyLeader_TakeTurnsAndAreSentOnce(t *testing.T) {
 			time.Sleep(time.Minute)
 			got := spent.take()
 			if got["/v1/acquire 1"] != waiters || got["dial 1"] != waiters+1 || total(got, "/v1/requests") != lookups || total(got, "/v1/status") > 0 {
-				t.Errorf("%d waiters caused %v; want one acquire each, one further dial, %d lookups and no probe", waiters, got, lookups)
+				t.Errorf("%d waiters caused %v; want one acquire each, one further dial, %d lookups and no leader query", waiters, got, lookups)
 			}
 		})
 	}
@@ -455,7 +455,7 @@ func TestClient_ShortOfProcessorTime_AddsNoRequests(t *testing.T) {
 		time.Sleep(time.Minute)
 		counts := spent.take()
 		if l.Err() != nil || total(counts, "dial") != 1 || total(counts, "/v1/status") != 0 {
-			t.Errorf("the client caused %v, and its lease has the error %v; want one dial, no probe and no error", counts, l.Err())
+			t.Errorf("the client caused %v, and its lease has the error %v; want one dial, no leader query and no error", counts, l.Err())
 		}
 	})
 }
@@ -485,7 +485,7 @@ func TestClient_ShortOfProcessorTime_StillLeavesAFrozenLeader(t *testing.T) {
 	}
 }
 
-func TestClient_LeaderThatWasSlowBefore_GetsNoProbes(t *testing.T) {
+func TestClient_LeaderThatWasSlowBefore_GetsNoLeaderQueries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, spent := counted(t, Config{}, slowBy(time.Second, confirming(leaderOf("c1", 1))), following(0), following(0))
 		mustAcquire(t, c, "x", AcquireOptions{})

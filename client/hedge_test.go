@@ -68,8 +68,8 @@ func TestAPI_FirstServerPaused_DelaysACallOnlyBriefly(t *testing.T) {
 				if err := call(t.Context(), api); err != nil {
 					t.Fatal(err)
 				}
-				if took := time.Since(begun); took > hedgeAfter+minProbePause+voteGrace {
-					t.Errorf("the first call took %v, want at most %v", took, hedgeAfter+minProbePause+voteGrace)
+				if took := time.Since(begun); took > hedgeAfter+minQueryPause+voteGrace {
+					t.Errorf("the first call took %v, want at most %v", took, hedgeAfter+minQueryPause+voteGrace)
 				}
 				if wrote := name == "write" && paused.Load() > 0; wrote || name != "write" && paused.Load() != 1 {
 					t.Errorf("the paused server got %d requests, want 0 for a write and 1 for any other call", paused.Load())
@@ -121,7 +121,7 @@ func TestAPI_LeaderPaused_WaitsForTheNext(t *testing.T) {
 	})
 }
 
-// A leader that is slow but still responds to probes receives the request only once.
+// A leader that is slow but still responds to leader queries receives the request only once.
 func TestAPI_ServerBusy_IsWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, requests := newGrants(), new(atomic.Int64)
@@ -154,14 +154,14 @@ func TestHedge_ServerThatHasDecidedTheCall_GetsNoFurtherAttempt(t *testing.T) {
 	}
 }
 
-// The client adds little load to servers that are all slow: each server has at most one probe in
+// The client adds little load to servers that are all slow: each server has at most one leader query in
 // flight.
-func TestAPI_AllServersSlow_ReceiveFewProbes(t *testing.T) {
+func TestAPI_AllServersSlow_ReceiveFewLeaderQueries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, probes := newGrants(), new(atomic.Int64)
+		g, queries := newGrants(), new(atomic.Int64)
 		slow := func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/v1/status" {
-				probes.Add(1)
+				queries.Add(1)
 				return hang(r)
 			}
 			if !sleep(r.Context(), 2500*time.Millisecond) {
@@ -173,9 +173,9 @@ func TestAPI_AllServersSlow_ReceiveFewProbes(t *testing.T) {
 		if _, err := api.Acquire(t.Context(), acquireA); err != nil {
 			t.Error(err)
 		}
-		// The client probes each of the two other servers twice. It also sends one status request to
+		// The client queries each of the two other servers twice. It also sends one status request to
 		// each of the three servers in each of two votes, to learn which cluster they belong to.
-		if n := probes.Load(); n == 0 || n > 2*2+2*3 {
+		if n := queries.Load(); n == 0 || n > 2*2+2*3 {
 			t.Errorf("the client sent %d status requests, want 1 to 10", n)
 		}
 	})

@@ -94,7 +94,7 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 	begun := time.Now()
 	call, release := r.waitState.call, func() {}
 	if deadline, ok := ctx.Deadline(); ok { // A vote needs the deadline, but ctx must end first.
-		call, release = context.WithDeadline(call, deadline.Add(minProbePause))
+		call, release = context.WithDeadline(call, deadline.Add(minQueryPause))
 	}
 	var conn connTrace
 	open, closeConns := context.WithCancelCause(httptrace.WithClientTrace(call, conn.trace()))

@@ -18,11 +18,11 @@ const (
 	slowVoteFactor = 4
 	// voteGrace is how long a vote continues once the missing responses can at most cause a tie.
 	voteGrace = 30 * time.Millisecond
-	// memberProbeTimeout is how long a member may stay silent before it counts as gone.
-	memberProbeTimeout = 2 * time.Second
+	// memberCheckTimeout is how long a member may stay silent before it counts as gone.
+	memberCheckTimeout = 2 * time.Second
 )
 
-// poll asks all servers to which cluster they belong. It is a vote or a member probe; see cluster_pin.go.
+// poll asks all servers to which cluster they belong. It is a vote or a member check; see cluster_pin.go.
 type poll struct {
 	cancel context.CancelFunc
 	done   chan struct{}

@@ -58,7 +58,7 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 	for len(due) > 0 {
 		var later []*Lease
 		b, bytes := &renewalBatch{renewer: r, sent: now, jitter: rand.Float64()}, 0
-		b.pace = pace{lateAfter: repeatAfter / 2, probePause: maxProbePause, timedOut: b.timedOut}
+		b.pace = pace{lateAfter: repeatAfter / 2, queryPause: maxQueryPause, timedOut: b.timedOut}
 		for i, l := range due {
 			// Each lease adds at most this to the body: {"name":"…","token":18446744073709551615},
 			if bytes += len(l.name) + 41; len(b.leases) == lease.MaxRenewals || bytes > maxBatchBytes {
@@ -71,7 +71,7 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 		for _, l := range b.leases {
 			from, own := l.basis()
 			b.pace.lateAfter = min(b.pace.lateAfter, lateAfter(now, from, own))
-			b.pace.probePause = min(b.pace.probePause, own/15)
+			b.pace.queryPause = min(b.pace.queryPause, own/15)
 			ttl, left = max(ttl, own), min(left, deadline(from, own).Sub(now))
 			b.pace.isLastChance = b.pace.isLastChance || isLastChance(now, from, own)
 			b.lasting = b.lasting || !l.schedule.hasLastingSince(now.Add(-renewalTimeout(own)))

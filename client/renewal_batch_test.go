@@ -127,7 +127,7 @@ func TestRenewal_OnlyServerFreezes_MovesToASparePromptly(t *testing.T) {
 			return hang(r)
 		}, entry, "a:1")
 		awaitConfirmation(held)
-		if took, limit := time.Since(*sent.Load()), hedgeAfter+2*minProbePause; took > limit {
+		if took, limit := time.Since(*sent.Load()), hedgeAfter+2*minQueryPause; took > limit {
 			t.Errorf("the renewal took %v, want at most %v", took, limit)
 		}
 	})

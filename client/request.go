@@ -75,7 +75,7 @@ type request struct {
 // pace adapts hedging to the time that a lease has left; see hedge.go.
 type pace struct {
 	lateAfter  time.Duration // when the renewal is late at the latest; 0 for a final renewal
-	probePause time.Duration // the shortest pause between its probes
+	queryPause time.Duration // the shortest pause between its leader queries
 	openFor    time.Duration // replaces the timeouts of the call and its attempts; see renewal_batch.go
 	timedOut   func(error)   // is called instead when a request reaches one of those timeouts
 	// isLastChance is set if a lease is about to be lost.

@@ -23,7 +23,8 @@ import (
 //	roundTrip  checks that the server may be contacted, adds the API key, and does the HTTP request
 //
 // Two kinds of requests start further down. A request for one particular server follows no redirect
-// and starts at dispatch. Health checks start at exchange, and probes and polls at roundTrip.
+// and starts at dispatch. Health checks start at exchange. Leader queries, verifications and polls
+// start at roundTrip.
 
 // balancerAttempts limits how often a request is sent to the same address in one round, if the client
 // may not follow its redirect. A load balancer that picks a node for each request may pick the leader
@@ -78,9 +79,9 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 		// noteTimeout has recorded the failure, and the server may have recovered since.
 	case o.verdict != definitive && !o.err.isOverloaded():
 		api.servers.failed(server)
-		if probes := api.probeSpares(&h.request); len(probes) > 0 && len(api.servers.order()) == 1 {
+		if verifications := api.verifySpares(&h.request); len(verifications) > 0 && len(api.servers.order()) == 1 {
 			// A busy program would use up its processor time on retries before it sees the results.
-			awaitProbes(ctx, probes, h.untilOwnDelayEnds(ctx, begun))
+			awaitVerifications(ctx, verifications, h.untilOwnDelayEnds(ctx, begun))
 		}
 	case o.err != nil && !api.servers.uses(responder):
 		// The response has ended the use of its server; see noteResponse.
@@ -263,7 +264,7 @@ type link struct {
 	isGateway   bool         // the latest response came from a gateway
 	responses   int          // number of responses so far
 	idle        int          // estimated number of idle connections
-	probing     bool         // a probe is in flight
+	querying    bool         // a leader query is in flight
 	health      *healthCheck // the latest health check, or nil
 	isAnonymous bool         // the latest health check that has ended was anonymous
 	waiters     []*request   // the requests that wait at the server, in the order of their next lookups

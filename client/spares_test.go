@@ -178,14 +178,14 @@ func TestSpares_CallLeavesItsOnlyServerPromptly(t *testing.T) {
 			mustRead(t, c)
 			l.put(failure, entry, "a:1")
 			begun := time.Now()
-			if err := readLease(t, c); err != nil || time.Since(begun) > hedgeAfter+minProbePause {
+			if err := readLease(t, c); err != nil || time.Since(begun) > hedgeAfter+minQueryPause {
 				t.Errorf("%s: Lease returned %v after %v, want a success within 400ms", name, err, time.Since(begun))
 			}
 		})
 	}
 }
 
-func TestSpares_HolderSurvivesLostProbes(t *testing.T) {
+func TestSpares_HolderSurvivesLostVerifications(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
 		held := mustAcquire(t, l.client(t, Config{Key: "secret"}), "x", AcquireOptions{TTL: 1500 * time.Millisecond})
@@ -196,13 +196,13 @@ func TestSpares_HolderSurvivesLostProbes(t *testing.T) {
 		l.put(nil, "a:1", "b:1", "c:1")
 		time.Sleep(5 * time.Second)
 		if err := held.Err(); err != nil || lost == 0 {
-			t.Errorf("after %d lost probes, the lease has the error %v; want some lost probes and no error", lost, err)
+			t.Errorf("after %d lost verifications, the lease has the error %v; want some lost verifications and no error", lost, err)
 		}
 	})
 }
 
-// Thousands of holders lose their server together, so their probes must not grow with the load that they cause.
-func TestSpares_HolderSendsFewProbes(t *testing.T) {
+// Thousands of holders lose their server together, so their verifications must not grow with the load that they cause.
+func TestSpares_HolderSendsFewVerifications(t *testing.T) {
 	for ownDelay, most := range map[time.Duration]int{0: 9, time.Second: 2} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLayout()
@@ -213,13 +213,13 @@ func TestSpares_HolderSendsFewProbes(t *testing.T) {
 			l.put(hang, "a:1", "b:1", "c:1")
 			time.Sleep(DefaultTTL)
 			if n := l.count("b:1"); n == 0 || n > most {
-				t.Errorf("with a scheduling delay of %v, a spare has received %d probes, want 1 to %d", ownDelay, n, most)
+				t.Errorf("with a scheduling delay of %v, a spare has received %d verifications, want 1 to %d", ownDelay, n, most)
 			}
 		})
 	}
 }
 
-func TestSpares_BusyProgramAwaitsItsProbesInsteadOfRetrying(t *testing.T) {
+func TestSpares_BusyProgramAwaitsItsVerificationsInsteadOfRetrying(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
 		c := l.client(t, Config{Key: "secret"})
@@ -282,7 +282,7 @@ func TestSpares_GetNothingWhileTheGivenServerServes(t *testing.T) {
 	})
 }
 
-func TestSpares_NonMemberGetsOnlyRareProbesWithoutTheKey(t *testing.T) {
+func TestSpares_NonMemberGetsOnlyRareVerificationsWithoutTheKey(t *testing.T) {
 	for name, server := range nonMembers {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLayout()
@@ -324,13 +324,13 @@ func TestSpares_LoseTheKeyAtTheirFirstFailure(t *testing.T) {
 	}
 }
 
-func TestSpares_ProbeDoesNotCountInTheNextOutage(t *testing.T) {
+func TestSpares_VerificationDoesNotCountInTheNextOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
 		c := l.client(t, Config{Key: "secret"})
 		mustRead(t, c)
 		l.put(refuse, entry)
-		mustRead(t, c) // all spares pass their probes, and a:1 serves
+		mustRead(t, c) // all spares pass their verifications, and a:1 serves
 		time.Sleep(spareLifetime)
 		l.put(refuse, "a:1")
 		l.put(stranger, "b:1", "c:1")
@@ -341,13 +341,13 @@ func TestSpares_ProbeDoesNotCountInTheNextOutage(t *testing.T) {
 	})
 }
 
-func TestSpares_ProbeDoesNotCountLaterInTheSameRound(t *testing.T) {
+func TestSpares_VerificationDoesNotCountLaterInTheSameRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
 		c := l.client(t, Config{Key: "secret"})
 		mustRead(t, c)
 		l.put(refuse, entry)
-		mustRead(t, c) // all spares pass their probes, and a:1 serves
+		mustRead(t, c) // all spares pass their verifications, and a:1 serves
 		l.put(hang, "a:1")
 		l.put(stranger, "b:1", "c:1")
 		_ = readLease(t, c) // the spares fail while the attempt at a:1 is late
@@ -475,7 +475,7 @@ func TestSpares_LeaderThatAStatusNamesGetsNoKey(t *testing.T) {
 	}
 }
 
-func TestSpares_RequestForANamedServerIsProbedFirst(t *testing.T) {
+func TestSpares_RequestForANamedServerIsVerifiedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
 		api := l.client(t, Config{Key: "secret"}).API()
@@ -633,7 +633,7 @@ func TestSpares_PreventAMoveToTheClusterOfAWipedServer(t *testing.T) {
 		l.put(wiped, entry, "a:1")
 		l.put(func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/livez" {
-				return refuse(r) // so that only the member probe can prevent the move
+				return refuse(r) // so that only the member check can prevent the move
 			}
 			return l.node(r)
 		}, "b:1", "c:1")
@@ -658,7 +658,7 @@ func TestSpares_CallFollowsARestoreButAPollDoesNot(t *testing.T) {
 		l.put(inLife("second"), "b:1")
 		time.Sleep(time.Minute)
 		if err := held.Err(); err != nil || l.count("b:1") == 0 {
-			t.Errorf("after %d probes, the lease has the error %v; want some probes and no error", l.count("b:1"), err)
+			t.Errorf("after %d requests to b:1, the lease has the error %v; want some requests and no error", l.count("b:1"), err)
 		}
 		if mustRead(t, c); held.Err() == nil {
 			t.Error("the lease has survived the move to another life")

@@ -53,7 +53,7 @@ func (api *API) monitor(ctx context.Context, server string, r request) error {
 	defer api.addWaiter(server, &r)()
 	sent := time.Now()
 	since, term := sent, uint64(0)
-	r.waitState.lateAt.Store(new(sent.Add(hedgeAfter + minProbePause)))
+	r.waitState.lateAt.Store(new(sent.Add(hedgeAfter + minQueryPause)))
 	for due := sent.Add(hedgeAfter); sleep(ctx, time.Until(due)); {
 		check := api.joinHealthCheck(server, since)
 		select {
@@ -98,7 +98,7 @@ func (api *API) joinHealthCheck(server string, since time.Time) *healthCheck {
 	if l.health == nil || !l.health.begun.After(since) {
 		r := l.waiters[0]
 		l.waiters = append(l.waiters[1:], r)
-		pause := max(healthInterval/time.Duration(len(l.waiters)), minProbePause)
+		pause := max(healthInterval/time.Duration(len(l.waiters)), minQueryPause)
 		l.health = &healthCheck{begun: time.Now(), next: time.Now().Add(pause), done: make(chan struct{})}
 		go api.runHealthCheck(api.shared, server, r, l.health, l.isGateway)
 	}

@@ -127,7 +127,7 @@ func (w *watch) follow(ctx context.Context) error {
 		}
 		if s.wasOpen {
 			w.api.servers.stopUsing(s.server)
-			w.api.probeSpares(nil)
+			w.api.verifySpares(nil)
 		}
 		if s.lasted > 0 {
 			w.lost = err

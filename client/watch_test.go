@@ -22,7 +22,7 @@ type script func(r *http.Request, w *io.PipeWriter)
 func streams(requests *[]string, scripts ...script) func(*http.Request) (*http.Response, error) {
 	n := 0
 	return func(r *http.Request) (*http.Response, error) {
-		if r.URL.Path == "/v1/status" { // a probe is not a stream
+		if r.URL.Path == "/v1/status" { // a leader query is not a stream
 			return refuse(r)
 		}
 		*requests = append(*requests, r.URL.Host+" "+r.URL.RawQuery)

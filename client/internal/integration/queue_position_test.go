@@ -31,7 +31,7 @@ func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // A wait uses a single request. The timeout of the http.Client must not end that request, because the
-// waiter would lose its position in the queue. The client also does not keep probing for the leader.
+// waiter would lose its position in the queue. The client also does not keep sending leader queries.
 func TestClient_Acquire_Wait_IsOneRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newCluster(t)
