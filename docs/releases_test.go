@@ -30,6 +30,9 @@ func TestPages_NameEveryRelease(t *testing.T) {
 	if headings := commitsIn("operate/upgrade.md", "## Upgrading from "); !slices.Equal(headings, releases) {
 		t.Errorf("the upgrade notes have headings for %q, want %q", headings, releases)
 	}
+	if listed := commitsIn("operate/upgrade.md", "git rev-list"); !slices.Equal(listed, releases) {
+		t.Errorf("the command in the upgrade notes looks for %q, want %q", listed, releases)
+	}
 	changes := releases[:len(releases)-1] // the first release has no changes
 	if headings := commitsIn("../CHANGELOG.md", "## "); !slices.Equal(headings, changes) {
 		t.Errorf("the changelog has headings for %q, want %q", headings, changes)
