@@ -13,15 +13,16 @@ func TestGivesWay_FollowsTheTable(t *testing.T) {
 		"starting":       {Level: 2},
 		"starting alone": {Level: 2, Alone: true},
 		"minority":       {Level: 2, Running: true, NoQuorum: true},
+		"lone non-voter": {Level: 2, Running: true, NoQuorum: true, Alone: true},
 		"single node":    {Level: 2, Running: true, Alone: true},
-		"majority":       {Level: 2, Running: true},
+		"majority":       {Level: 1, Running: true},
 		"early starting": {},
 		"early running":  {Running: true}, // It does not say whether it has a quorum or is alone.
 	}
 	// Each cell of the table lists the other nodes for which this node stops.
 	var (
-		always        = []string{"starting", "starting alone", "early starting", "minority", "single node", "majority", "early running"}
-		ifItRuns      = []string{"minority", "single node", "majority", "early running"}
+		always        = []string{"starting", "starting alone", "early starting", "minority", "lone non-voter", "single node", "majority", "early running"}
+		ifItRuns      = []string{"minority", "lone non-voter", "single node", "majority", "early running"}
 		withQuorum    = []string{"single node", "majority", "early running"}
 		withMajority  = []string{"majority", "early running"}
 		knownMajority = []string{"majority"}
