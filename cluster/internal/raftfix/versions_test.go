@@ -20,7 +20,7 @@ func TestGoMod_NamesTheReviewedVersions(t *testing.T) {
 		var got []string // A replace directive would add a second line.
 		for line := range strings.Lines(string(goMod)) {
 			directive, _, _ := strings.Cut(line, "//")
-			if words := strings.Fields(directive); slices.Contains(words, reviewed.module) {
+			if words := strings.Fields(strings.ReplaceAll(directive, `"`, "")); slices.Contains(words, reviewed.module) {
 				got = append(got, strings.Join(words, " "))
 			}
 		}
