@@ -158,10 +158,10 @@ func TestHedge_ServerThatHasDecidedTheCall_GetsNoFurtherAttempt(t *testing.T) {
 // flight.
 func TestAPI_AllServersSlow_ReceiveFewLeaderQueries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, queries := newGrants(), new(atomic.Int64)
+		g, statusRequests := newGrants(), new(atomic.Int64)
 		slow := func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/v1/status" {
-				queries.Add(1)
+				statusRequests.Add(1)
 				return hang(r)
 			}
 			if !sleep(r.Context(), 2500*time.Millisecond) {
@@ -175,7 +175,7 @@ func TestAPI_AllServersSlow_ReceiveFewLeaderQueries(t *testing.T) {
 		}
 		// The client queries each of the two other servers twice. It also sends one status request to
 		// each of the three servers in each of two votes, to learn which cluster they belong to.
-		if n := queries.Load(); n == 0 || n > 2*2+2*3 {
+		if n := statusRequests.Load(); n == 0 || n > 2*2+2*3 {
 			t.Errorf("the client sent %d status requests, want 1 to 10", n)
 		}
 	})

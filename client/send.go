@@ -22,9 +22,8 @@ import (
 //	exchange   checks that the response comes from the pinned cluster
 //	roundTrip  checks that the server may be contacted, adds the API key, and does the HTTP request
 //
-// Two kinds of requests start further down. A request for one particular server follows no redirect
-// and starts at dispatch. Health checks start at exchange. Leader queries, verifications and polls
-// start at roundTrip.
+// Two kinds of requests start further down. A request for one particular server follows no redirect and starts
+// at dispatch. Health checks start at exchange, and leader queries, verifications and polls at roundTrip.
 
 // balancerAttempts limits how often a request is sent to the same address in one round, if the client
 // may not follow its redirect. A load balancer that picks a node for each request may pick the leader
