@@ -65,7 +65,8 @@
 //
 // A new connection has 10 seconds to identify itself: a client must send its first byte, and a node
 // its whole preamble. The limit on open files restricts the number of connections; descriptors.go
-// explains which connection is closed at that limit.
+// explains which connection is closed at that limit. Around a failing election, the connections of
+// clients wait behind other work; see [Config.ClientsGiveWay].
 //
 // Without TLS the transport does not authenticate peers. That is left to [Config.Admit], which
 // receives the credential in the peer's preamble.

@@ -60,7 +60,10 @@ func (s *handshakeSocket) admit(hello *tls.ClientHelloInfo) (*tls.Config, error)
 	if t := s.transport; slices.Contains(hello.SupportedProtos, certs.Protocol) {
 		t.setKind(s.conn, visitor)
 	} else {
-		t.setKind(s.conn, arrivingClient)
+		if err := t.admitClient(s.conn); err != nil {
+			t.refusedHandshakes.Add(1)
+			return nil, err
+		}
 		if !t.handshakes.Admits() {
 			t.refusedHandshakes.Add(1)
 			return nil, errOverloaded

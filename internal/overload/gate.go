@@ -3,8 +3,7 @@
 // A queue absorbs a burst, but it cannot absorb a lasting overload. It only delays all work, until
 // renewals arrive too late and clients retry requests that are still queued. So a [Gate] refuses new
 // work while the queue in front of a resource is slow. Renewals, releases, expiries and the messages
-// between nodes pass no gate, so they are never refused. No gate limits the cost of receiving requests, so
-// the retries of a large fleet can still delay Raft; see "Large fleets" in docs/operate/README.md.
+// between nodes pass no gate.
 //
 //	resource    queue           new work                              gate in
 //	log         the proposer's  acquires, register writes             cluster/commandchecks.go
@@ -12,6 +11,9 @@
 //	processor   [Turns]         TLS handshakes of clients             transport/tls.go
 //
 // Small requests pass no gate for the processor, but give way to urgent work at a [Yielder].
+//
+// No gate limits the cost of receiving requests, so the retries of a large fleet can starve an election.
+// [Elections] detects a failing election, and all [Clients] then give way to Raft, even the holders.
 package overload
 
 import (
