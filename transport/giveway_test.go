@@ -22,6 +22,40 @@ func TestTransport_ClientsGiveWay_ServesAllProtocols(t *testing.T) {
 	})
 }
 
+func TestTransport_ClientsGiveWay_AppliesToAcceptsAndReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var wasAsked atomic.Bool
+		m := memory.New()
+		serveHTTP(t, open(t, "n1", m.Host("n1:1"), "n1:1", func(c *Config) {
+			c.ClientsGiveWay = func() bool {
+				wasAsked.Store(true)
+				return true
+			}
+		}))
+		check := func(event string) {
+			t.Helper()
+			synctest.Wait()
+			if !wasAsked.Swap(false) {
+				t.Errorf("ClientsGiveWay was not called for %s", event)
+			}
+		}
+		var last io.Writer
+		for range 20 {
+			c, err := m.Host("client").Dial(soon(t), "n1:1")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			last = c
+		}
+		check("a burst of silent connections")
+		io.WriteString(last, "G")
+		check("the first byte of a client")
+		io.WriteString(last, "ET")
+		check("data on an established connection")
+	})
+}
+
 func TestTransport_ClientsGiveWay_ClosesLateClientsButNotNodes(t *testing.T) {
 	for name, usesTLS := range map[string]bool{"plaintext": false, "TLS": true} {
 		t.Run(name, func(t *testing.T) {
@@ -33,11 +67,13 @@ func TestTransport_ClientsGiveWay_ClosesLateClientsButNotNodes(t *testing.T) {
 func checkLateClients(t *testing.T, usesTLS bool) {
 	var log bytes.Buffer
 	var calls atomic.Int64
+	var isSlow atomic.Bool
 	starved := func(c *Config) {
 		c.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
 		c.ClientsGiveWay = func() bool {
-			if calls.Add(1) == 2 { // The first client is at the head of the queue, and gets no processor time.
-				time.Sleep(5 * time.Second)
+			// The second call holds the first client at the head of the queue while the other clients arrive.
+			if calls.Add(1) == 2 || isSlow.Load() {
+				time.Sleep(500 * time.Millisecond)
 			}
 			return true
 		}
@@ -79,7 +115,9 @@ func checkLateClients(t *testing.T, usesTLS bool) {
 	if _, err := n2.Probe(soon(t), "n1:1"); err != nil || time.Since(began) > 0 {
 		t.Errorf("a node's probe took %v and returned %v; want an immediate response", time.Since(began), err)
 	}
+	isSlow.Store(true)
 	clients.Wait()
+	isSlow.Store(false)
 	synctest.Wait()
 
 	if lines := strings.Count(log.String(), errWaitedTooLong.Error()); closed.Load() < 2 || lines != 1 {

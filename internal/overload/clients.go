@@ -10,6 +10,9 @@ const (
 	// maxArrivalWait is how long a new connection may wait. By then, leasehold's clients have given up on
 	// the request or have repeated it, so serving it would only delay newer requests.
 	maxArrivalWait = 3 * time.Second
+	// maxStep is the most that one step of the queue counts toward maxArrivalWait. A queue that stands
+	// still for longer probably belongs to a process that is paused, not overloaded.
+	maxStep = time.Second
 	// acceptBatch is how many connections are accepted in a row. It is more than 1, because the
 	// connections of other nodes wait in the same queue of the operating system.
 	acceptBatch = 8
@@ -23,12 +26,13 @@ const (
 //	         closed after maxArrivalWait     data on an established connection
 //
 // No goroutine does I/O at the head of either queue. So the queues drain without a signal when the node
-// settles or closes, and on a node with spare processor time they are empty.
+// settles or closes, and on a node with spare processor time they drain quickly.
 type Clients struct {
 	mustGiveWay func() bool
 	yielder     Yielder
 	arrivals    chan struct{} // semaphore for the one new connection that may wait at the yielder
-	waiting     atomic.Int64  // number of new connections that wait for that semaphore
+	steppedAt   time.Time     // when a connection last acquired arrivals; guarded by that semaphore
+	steps       atomic.Int64  // total duration of the queue's steps, each limited to maxStep
 	accepted    int           // number of calls to PaceAccept
 }
 
@@ -51,13 +55,15 @@ func (c *Clients) Admit() bool {
 	if !c.mustGiveWay() {
 		return true
 	}
-	arrived := time.Now()
-	c.waiting.Add(1)
+	arrived, stepsBefore := time.Now(), c.steps.Load()
 	c.arrivals <- struct{}{}
 	defer func() { <-c.arrivals }()
-	behind := c.waiting.Add(-1)
-	// A long wait in a short queue means that the process was paused, not that it is overloaded.
-	if behind >= shortLine && time.Since(arrived) >= maxArrivalWait {
+
+	step := min(time.Since(c.steppedAt), maxStep)
+	c.steppedAt = time.Now()
+	stepsSince := time.Duration(c.steps.Add(int64(step)) - stepsBefore)
+	// The first of these steps began before the connection arrived, so their sum can exceed its wait.
+	if min(stepsSince, time.Since(arrived)) >= maxArrivalWait {
 		return false
 	}
 	c.GiveWay()

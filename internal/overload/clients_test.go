@@ -1,6 +1,7 @@
 package overload
 
 import (
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -28,33 +29,38 @@ func TestClients_WaitOnlyWhileTheyMustGiveWay(t *testing.T) {
 	}
 }
 
-func TestClients_RefuseOnlyAfterALongWaitInALongQueue(t *testing.T) {
+func TestClients_RefuseAfterALongWaitButNotAfterAPause(t *testing.T) {
 	for _, tt := range []struct {
-		name        string
-		connections int
-		wait        time.Duration
-		wantRefused int64
+		name         string
+		pause, step  time.Duration
+		wantAdmitted int64 // of 100 connections
 	}{
-		{"a burst", 100, maxArrivalWait - time.Millisecond, 0},
-		{"a pause", shortLine, time.Hour, 0},
-		{"an overload", 100, maxArrivalWait, 100 - shortLine},
+		{"a burst", 0, 30 * time.Millisecond, 100},
+		{"a pause during a burst", time.Hour, time.Millisecond, 100},
+		{"an overload", 0, 100 * time.Millisecond, 30},
+		{"an overload whose steps resemble pauses", 0, 5 * time.Second, 2},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			c := NewClients(func() bool { return true })
-			c.arrivals <- struct{}{} // Another connection is waiting for the processor.
-			var refused atomic.Int64
-			for range tt.connections {
-				go func() {
-					if !c.Admit() {
-						refused.Add(1)
+			c := NewClients(func() bool {
+				time.Sleep(tt.step) // The caller waits for the processor.
+				return true
+			})
+			c.arrivals <- struct{}{}
+			var connections sync.WaitGroup
+			var admitted atomic.Int64
+			for range 100 {
+				connections.Go(func() {
+					if c.Admit() {
+						admitted.Add(1)
 					}
-				}()
+				})
 			}
-			time.Sleep(tt.wait)
-			<-c.arrivals
+			time.Sleep(tt.step + tt.pause)
 			synctest.Wait()
-			if got := refused.Load(); got != tt.wantRefused {
-				t.Errorf("%s: %d connections were refused; want %d", tt.name, got, tt.wantRefused)
+			<-c.arrivals
+			connections.Wait()
+			if got := admitted.Load(); got != tt.wantAdmitted {
+				t.Errorf("%s: %d connections were admitted; want %d", tt.name, got, tt.wantAdmitted)
 			}
 		})
 	}
