@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// maxArrivalWait is how long a new connection may wait. By then, leasehold's clients have given up on
-	// the request or have repeated it, so serving it would only delay newer requests.
+	// maxArrivalWait is the wait after which a new connection is closed when its turn comes. By then,
+	// leasehold's clients have given up on the request or have repeated it, so serving it would only
+	// delay newer requests.
 	maxArrivalWait = 3 * time.Second
 	// maxStep is the most that one step of the queue counts toward maxArrivalWait. A queue that stands
 	// still for longer probably belongs to a process that is paused, not overloaded.
@@ -59,11 +60,12 @@ func (c *Clients) Admit() bool {
 	c.arrivals <- struct{}{}
 	defer func() { <-c.arrivals }()
 
-	step := min(time.Since(c.steppedAt), maxStep)
+	waited := time.Since(arrived)
+	step := min(time.Since(c.steppedAt), waited, maxStep) // Time with an empty queue does not count.
 	c.steppedAt = time.Now()
 	stepsSince := time.Duration(c.steps.Add(int64(step)) - stepsBefore)
 	// The first of these steps began before the connection arrived, so their sum can exceed its wait.
-	if min(stepsSince, time.Since(arrived)) >= maxArrivalWait {
+	if min(stepsSince, waited) >= maxArrivalWait {
 		return false
 	}
 	c.GiveWay()

@@ -29,7 +29,7 @@ func TestClients_WaitOnlyWhileTheyMustGiveWay(t *testing.T) {
 	}
 }
 
-func TestClients_RefuseAfterALongWaitButNotAfterAPause(t *testing.T) {
+func TestClients_RefuseAfterALongWait_CountingAPauseAsOneStep(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		pause, step  time.Duration
@@ -38,13 +38,14 @@ func TestClients_RefuseAfterALongWaitButNotAfterAPause(t *testing.T) {
 		{"a burst", 0, 30 * time.Millisecond, 100},
 		{"a pause during a burst", time.Hour, time.Millisecond, 100},
 		{"an overload", 0, 100 * time.Millisecond, 30},
-		{"an overload whose steps resemble pauses", 0, 5 * time.Second, 2},
+		{"an overload whose steps resemble pauses", 0, 5 * time.Second, 3},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := NewClients(func() bool {
 				time.Sleep(tt.step) // The caller waits for the processor.
 				return true
 			})
+			c.steps.Store(int64(time.Minute)) // An earlier overload must not count.
 			c.arrivals <- struct{}{}
 			var connections sync.WaitGroup
 			var admitted atomic.Int64
