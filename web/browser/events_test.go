@@ -96,5 +96,5 @@ func TestEvents_DateAnEarlierCrashBeforeTheElectionThatItCaused(t *testing.T) {
 	p := open(t, successor.url+"/#events")
 	p.expectDown(old)
 	p.waitForText("#events", old.ID+", the leader, is no longer running")
-	p.waitFor(textsOf+".join().includes('Granted,New leader,Crashed,Granted')", "#events .kind")
+	p.waitFor(textsOf+".join().includes('Granted,New leader,Down,Granted')", "#events .kind")
 }

@@ -197,7 +197,7 @@ func TestLeftoverFaults_AreShownWithARemedyAndAnotherAddress(t *testing.T) {
 	s.clickOn(".backdrop")
 	c.run("kill n1")
 	s.waitForText(".notices", "If a reload fails, open the web UI at "+c.node("n2").Address)
-	s.waitForText(".notices", "n1 is crashed and a limit holds back the entries of n2")
+	s.waitForText(".notices", "n1 is down and a limit holds back the entries of n2")
 	s.saveThemes("home-down")
 	s.click("Restore the cluster…")
 	s.submitDialog("Switch to automatic mode", nil)

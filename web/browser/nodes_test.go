@@ -40,7 +40,7 @@ func TestNodeMenu_ActsOnRealProcesses(t *testing.T) {
 	p.checkAccessibility("the welcome")
 
 	for _, step := range []struct{ item, process, drawn string }{
-		{"Crash", "dead", "Crashed"},
+		{"Crash", "dead", "Down"},
 		{"Restart", "running", "Follower"},
 		{"Pause", "paused", "Paused"},
 		{"Resume", "running", "Follower"},

@@ -212,8 +212,8 @@ func TestFigure8Scenario_PlaysBothEndingsThroughAGateway(t *testing.T) {
 	// The scenario has killed n1, the only server that the gateway was given. A reload ends the scenario.
 	s.do(chromedp.Reload())
 	s.waitForStatus("Leader: n5", "4 of 5 nodes up")
-	s.waitForNode(c.node("n1"), "Crashed")
-	s.waitForText(".notices", "n1 is crashed and a limit holds back the entries of n5")
+	s.waitForNode(c.node("n1"), "Down")
+	s.waitForText(".notices", "n1 is down and a limit holds back the entries of n5")
 	s.saveThemes("abandoned")
 	s.startCase("Figure 8")
 	s.begin()

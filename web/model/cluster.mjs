@@ -175,7 +175,7 @@ function nodeAt(history, node, t) {
 }
 
 /** @param {Outage} outage */
-const endsProcess = ({ state }) => state === 'crashed' || state === 'stopped';
+const endsProcess = ({ state }) => state === 'down' || state === 'stopped';
 
 /**
  * Reports whether the process that had a fault has ended, and the fault with it.

@@ -73,8 +73,8 @@ const maxBoots = 32;
 const maxSpans = 1024;
 const negligibleShift = 25;
 
-/** @type {Record<string, Silence | undefined>} */
-const silences = { kill: 'crashed', dead: 'crashed', pause: 'paused', paused: 'paused', stopped: 'stopped' };
+/** @type {Record<string, Silence | undefined>} A dead process may have crashed, or shut down after a signal. */
+const silences = { kill: 'down', dead: 'down', pause: 'paused', paused: 'paused', stopped: 'stopped' };
 
 /** @returns {History} */
 export const newHistory = () => ({ life: '', nodes: new Map(), removed: new Map(), memberships: [], only: '', faults: [], lostLinks: [], slow: false });
@@ -247,7 +247,7 @@ function addCommands(history, node) {
     const outage = outageAt(node, latest);
     if (state) addOutage(history, node, { state, earliest, latest, commanded: true });
     // The trace of the started process may have been lost since. A later confirmation belongs to a later crash.
-    else if (outage?.state === 'crashed' && (outage.confirmed ?? -Infinity) < latest) outage.to = latest;
+    else if (outage?.state === 'down' && (outage.confirmed ?? -Infinity) < latest) outage.to = latest;
   }
 }
 

@@ -181,7 +181,7 @@ function describeMilestone(milestone) {
 function describeOutage({ t, node, state, commanded, wasLeader }) {
   const withSignal = (/** @type {string} */ name) => (host.isPlayground ? '' : ` with ${name}`);
   const [title, what] = {
-    crashed: ['Crashed', commanded ? `was killed${withSignal('SIGKILL')}` : 'is no longer running'],
+    down: ['Down', commanded ? `was killed${withSignal('SIGKILL')}` : 'is no longer running'],
     paused: ['Paused', commanded ? `was paused${withSignal('SIGSTOP')}` : 'is paused'],
     stopped: ['Stopped', 'was stopped'],
     unreachable: ['Unreachable', 'stopped responding to the web UI'],

@@ -8,7 +8,7 @@ import { stepIndex } from './steps.mjs';
 /** @import { History, NodeHistory } from './history.mjs' */
 /** @import { Boot, Step } from './steps.mjs' */
 
-/** @typedef {'unreachable' | 'crashed' | 'paused' | 'stopped'} Silence */
+/** @typedef {'unreachable' | 'down' | 'paused' | 'stopped'} Silence */
 
 /**
  * The last record of one trace that shows the node alive. It outlasts the step that it was found in.

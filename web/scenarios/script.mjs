@@ -83,7 +83,7 @@ function controlObstacle({ control, nodes }, script) {
  * @param {Cluster} cluster
  */
 const fingerprint = ({ term, nodes, faults }) => JSON.stringify([
-  term, nodes.map(({ presence }) => presence === 'crashed' || presence === 'paused' || presence === 'stopped'), faults.map(({ node, fault }) => node + fault.id),
+  term, nodes.map(({ presence }) => presence === 'down' || presence === 'paused' || presence === 'stopped'), faults.map(({ node, fault }) => node + fault.id),
 ]);
 
 class Performance {

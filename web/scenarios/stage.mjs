@@ -101,7 +101,7 @@ export class Stage {
       const node = nodes.find((one) => one.id === id);
       if (!node || node.term < term) return null;
       const votes = answeredVotes(this.app.history, id, term);
-      const voters = nodes.filter((one) => one !== node && one.voter && one.presence !== 'crashed' && !isCut(faults, id, one.id));
+      const voters = nodes.filter((one) => one !== node && one.voter && one.presence !== 'down' && !isCut(faults, id, one.id));
       const lost = votes.length >= voters.length && votes.filter(({ success }) => success).length + 1 < majority;
       return (node.term > term || node.role === 'leader' || node.leader !== '' || lost) && votes;
     });
@@ -143,7 +143,7 @@ export class Stage {
   async perform(line) {
     const { api, poller } = this.app;
     const [verb, id, ...rest] = line.split(' ');
-    const running = this.app.current().nodes.filter((node) => node.presence !== 'crashed').map((node) => node.id);
+    const running = this.app.current().nodes.filter((node) => node.presence !== 'down').map((node) => node.id);
     this.run.signal.throwIfAborted();
     switch (verb) {
       case 'acquire':

@@ -12,7 +12,9 @@ import { voteMessages } from '../model/messages.mjs';
 import { milestones } from '../model/milestones.mjs';
 import { cellFinder } from '../model/table.mjs';
 import { Api } from '../net/api.mjs';
+import { figureOf } from '../view/cluster/figure.mjs';
 import { footnote } from '../view/cluster/footnote.mjs';
+import { milestoneLabel } from '../view/cluster/lanes.mjs';
 import { replaySummary } from '../view/cluster/replay.mjs';
 import { versusCard } from '../view/fencing/versus.mjs';
 import { headline } from '../view/header.mjs';
@@ -165,4 +167,12 @@ test('the duration of a failover says if it counts from a step-down', () => {
     });
     assert.match(replaySummary({ election: milestones(history, 2000).findLast(({ kind }) => kind === 'elected'), ballots }), expected);
   }
+});
+
+test('a process that has ended for an unknown reason is not said to have crashed', () => {
+  const history = pollAll(fakeNodes(3), 500);
+  record(history, { type: 'process', id: 'n3', state: 'dead', commanded: false, sentAt: 600, at: 700 });
+  const cluster = clusterAt(history, 800);
+  assert.equal(figureOf(cluster.nodes[2], cluster).title, 'Down');
+  assert.deepEqual(milestones(history, 800).flatMap((milestone) => milestoneLabel(milestone).texts), ['n3 goes down']);
 });

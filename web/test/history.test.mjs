@@ -37,13 +37,13 @@ test('a silent node is unreachable until the process control confirms a crash, a
   record(history, { type: 'silence', id: 'n3', at: 300 });
   assert.equal(nodeAt(history, 'n3', 400).presence, 'unreachable');
   record(history, { type: 'process', id: 'n3', state: 'dead', commanded: false, sentAt: 500, at: 550 });
-  assert.equal(nodeAt(history, 'n3', 400).presence, 'crashed');
+  assert.equal(nodeAt(history, 'n3', 400).presence, 'down');
 
   record(history, { type: 'process', id: 'n3', state: 'running', commanded: false, sentAt: 1900, at: 2100 });
   const restarted = Object.assign(new FakeNode('n3', 2000), { boot: 'boot-2' });
   restarted.become(2010, 'follower');
   pollAll([restarted], 2200, history);
-  assert.deepEqual([1999, 2020].map((t) => nodeAt(history, 'n3', t).presence), ['crashed', 'up']);
+  assert.deepEqual([1999, 2020].map((t) => nodeAt(history, 'n3', t).presence), ['down', 'up']);
   assert.deepEqual(milestones(history, 3000).map(({ kind }) => kind), ['silent', 'returned']);
 });
 
@@ -164,18 +164,18 @@ test('after a reload, an old kill does not say that the node is down now', () =>
   const running = reload();
   assert.equal(presence(running, 60_000), 'unknown');
   record(running, { type: 'silence', id: 'n3', at: 60_100 });
-  assert.notEqual(presence(running, 60_200), 'crashed');
+  assert.notEqual(presence(running, 60_200), 'down');
   const restarted = new FakeNode('n3', 5000);
   restarted.become(5010, 'follower', 'n1');
   record(running, restarted.poll(61_000, []));
-  assert.deepEqual([presence(running, 3000), presence(running, 60_900)], ['crashed', 'up']);
+  assert.deepEqual([presence(running, 3000), presence(running, 60_900)], ['down', 'up']);
 
   const dead = reload();
   record(dead, { type: 'process', id: 'n3', state: 'dead', commanded: false, sentAt: 60_100, at: 60_200 });
-  assert.deepEqual([presence(dead, 3000), presence(dead, 60_300)], ['crashed', 'crashed']);
+  assert.deepEqual([presence(dead, 3000), presence(dead, 60_300)], ['down', 'down']);
 });
 
-test('after a reload, a node is not shown as crashed between a start and the next kill', () => {
+test('after a reload, a node is not shown as down between a start and the next kill', () => {
   const nodes = fakeNodes(3);
   for (const [t, action] of [[1000, 'kill'], [10_000, 'start'], [20_000, 'kill']]) {
     nodes[0].add(t, { type: 'control', action, peer: 'n3', began_us: (t + 990) * 1000, success: true });
@@ -183,8 +183,8 @@ test('after a reload, a node is not shown as crashed between a start and the nex
   const history = newHistory();
   record(history, nodes[0].poll(60_000, nodes.slice(1)));
   record(history, { type: 'process', id: 'n3', state: 'dead', commanded: false, sentAt: 60_100, at: 60_200 });
-  const isCrashed = (t) => clusterAt(history, t).nodes[2].presence === 'crashed';
-  assert.deepEqual([5000, 15_000, 25_000].map(isCrashed), [true, false, true]);
+  const isDown = (t) => clusterAt(history, t).nodes[2].presence === 'down';
+  assert.deepEqual([5000, 15_000, 25_000].map(isDown), [true, false, true]);
 });
 
 test('the times of log entries follow a correction of the clock', () => {

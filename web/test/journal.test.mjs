@@ -29,7 +29,7 @@ test('a flood of renewals evicts only renewals', () => {
 });
 
 const election = { kind: 'elected', t: 7900, node: 'n2', term: 3, voters: ['n5', 'n4'], replayable: true };
-const crash = { kind: 'silent', t: 6500, node: 'n1', state: 'crashed', commanded: true, wasLeader: true };
+const crash = { kind: 'silent', t: 6500, node: 'n1', state: 'down', commanded: true, wasLeader: true };
 const events = [granted(4, 'jobs/a'), event(6, 'renewed', 'jobs/a', { holder: 'alice' }), event(8, 'leader', undefined, { node: 'n2', term: 3 })];
 
 test('the journal merges milestones by time, and an election with its lead entry', () => {
@@ -46,13 +46,13 @@ test('the journal merges milestones by time, and an election with its lead entry
 
 test('a wrong wall clock on the leader does not change the order', () => {
   for (const origin of [-3_600_000, 3_600_000]) {
-    assert.deepEqual(titles(journal(events, [crash], [], origin)), ['New leader', 'Crashed', 'Renewed', 'Granted']);
+    assert.deepEqual(titles(journal(events, [crash], [], origin)), ['New leader', 'Down', 'Renewed', 'Granted']);
   }
 });
 
 test('a late event is placed by its timestamp, and a gap by its indexes', () => {
   const late = events.map((one) => ({ ...one, late: true, arrivedAt: 90_000 }));
-  assert.deepEqual(titles(journal(late, [crash], [], 0)), ['New leader', 'Crashed', 'Renewed', 'Granted']);
+  assert.deepEqual(titles(journal(late, [crash], [], 0)), ['New leader', 'Down', 'Renewed', 'Granted']);
   assert.deepEqual(titles(journal(late, [], [{ after: 4, upTo: 5, arrivedAt: 89_000 }], 0)), ['New leader', 'Renewed', 'Gap', 'Granted']);
 });
 
@@ -61,5 +61,5 @@ test('the filters combine', () => {
   const filtered = (filter) => titles(filterJournal(lines, { text: '', topic: 'all', renewals: true, ...filter }));
   assert.deepEqual(filtered({ text: ' JOBS/a  alice' }), ['Renewed', 'Granted']);
   assert.deepEqual(filtered({ topic: 'leases', renewals: false }), ['Granted']);
-  assert.deepEqual([filtered({ topic: 'raft' }), filtered({ topic: 'faults' }), filtered({ topic: 'raft', text: 'n1' })], [['New leader'], ['Crashed'], []]);
+  assert.deepEqual([filtered({ topic: 'raft' }), filtered({ topic: 'faults' }), filtered({ topic: 'raft', text: 'n1' })], [['New leader'], ['Down'], []]);
 });

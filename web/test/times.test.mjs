@@ -40,7 +40,7 @@ test('a crash before the web UI was opened is dated by the last heartbeat, and b
   const history = openWithoutN1(failover(random(1)), 30_000);
   const crash = find(history, 'silent');
   assertBetween(crash.t, 900, 1002);
-  assert.deepEqual([crash.state, crash.wasLeader, crash.bound], ['crashed', true, undefined]);
+  assert.deepEqual([crash.state, crash.wasLeader, crash.bound], ['down', true, undefined]);
   assert.equal(find(history, 'elected').lostAt, crash.t);
 });
 
@@ -91,7 +91,7 @@ test('a paused node that is found dead crashed after it was last found paused', 
   for (const report of [silence('n3', 1700), check('n3', 'paused', 1800), check('n3', 'paused', 6800), check('n3', 'dead', 60_000)]) record(history, report);
   const [pause, crash] = milestones(history, 60_000);
   assert.deepEqual([pause.state, pause.t, pause.bound], ['paused', 99, undefined]);
-  assert.deepEqual([crash.state, crash.t, crash.bound], ['crashed', 6750, 'after']);
+  assert.deepEqual([crash.state, crash.t, crash.bound], ['down', 6750, 'after']);
 });
 
 test('a return is dated by the first record, and is only bounded by a poll', () => {
@@ -149,7 +149,7 @@ test('a side with a majority of the voters is never a minority, and a crash ends
     const cluster = clusterAt(history, t);
     return [figureOf(cluster.nodes[4], cluster).title, ...cluster.groups.map((group) => groupLabel(cluster, group).title)];
   };
-  assert.deepEqual(shown(1500, 450), ['Crashed', 'Minority', '2 of 3 respond']);
+  assert.deepEqual(shown(1500, 450), ['Down', 'Minority', '2 of 3 respond']);
   assert.deepEqual(shown(3000, 100), ['Reachable', 'Minority', 'Majority']);
 });
 

@@ -39,7 +39,7 @@ export function referenceView({ cluster: { heartbeatTimeout } }) {
     { title: 'Candidate', term: 4, note: 'ring counts votes', votes: 2, needed: 3 },
     { title: 'Unreachable', term: 3, note: 'cause unknown' },
     { title: 'Paused', term: 3, note: host.isPlayground ? 'keeps its memory' : 'SIGSTOP' },
-    { title: 'Crashed', term: 3, note: host.isPlayground ? 'keeps only its disk' : 'SIGKILL' },
+    { title: 'Down', term: 3, note: host.isPlayground ? 'keeps only its disk' : 'its process has ended' },
   ];
   const box = { x: 0, y: 12, width: 66, height: 46 };
   const uncommitted = logCell(box, { term: 3, kind: 'renew', uncommitted: true });

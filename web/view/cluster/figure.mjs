@@ -112,7 +112,7 @@ export function drawFigure({ id, term, title, timer, votes = 0, needed = 1 }, ra
       return [tally(2.5, 7), circle(0, 0, radius - 1, 'fill-card stroke-solid', stroke(2)), name('', 'fill-deep')];
     case 'Pre-candidate':
       return [tally(2, 3), circle(0, 0, radius - 1, 'fill-card stroke-solid', stroke(2, '5 4')), name('', 'fill-deep')];
-    case 'Crashed':
+    case 'Down':
       return [circle(0, 0, radius + 4, 'red fill-tint stroke-bad', stroke(2)), name('fill-bad', 'fill-bad'), badge(cross('stroke-card'), 'fill-bad')];
     case 'Unreachable': case 'Foreign':
       return [circle(0, 0, radius + 4, 'fill-card stroke-bad', stroke(2, '5 4')), name('fill-ink-2', 'fill-ink-2'),
@@ -135,7 +135,7 @@ export function drawLabel({ title, note, timer = 0 }, radius, side, size) {
   const [x, y] = { above: [0, -distance - (note ? 26 : 9)], below: [0, distance + 9], right: [distance + 4, note ? -20 : -8] }[side];
   const anchor = side === 'right' ? '' : 'middle';
   return [
-    text(x, y, title, `bold ${anchor} ${title === 'Crashed' ? 'fill-bad' : ''}`, size),
+    text(x, y, title, `bold ${anchor} ${title === 'Down' ? 'fill-bad' : ''}`, size),
     fittedText(x, y + 18, note, `${anchor} ${timer >= 1 ? 'fill-bad semibold' : 'fill-ink-2'}`, size - 2.5, radius * 4),
   ];
 }

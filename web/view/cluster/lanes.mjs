@@ -73,7 +73,7 @@ export function roleBands(history, frame, { from, to, x }, obstacles, stranded =
       left + width < end && !blockers.some((obstacle) => obstacle.to > left && obstacle.from < left + width);
     const [label] = bandLabels(band, band.to > to - 1 && stranded.includes(node.id), frame.narrow).flatMap((content) =>
       starts.filter((left) => isFree(left, textWidth(content, 12) + 11)).map((left) => ({ left, content })));
-    const ink = { leader: 'fill-on', crashed: 'fill-bad', unreachable: 'fill-bad' }[/** @type {string} */ (band.state)] ?? 'fill-deep';
+    const ink = { leader: 'fill-on', down: 'fill-bad', unreachable: 'fill-bad' }[/** @type {string} */ (band.state)] ?? 'fill-deep';
     return h('g', { class: termClass(band.term) },
       bandShape(band.state, start, Math.max(1, end - start - 1.5), y),
       label && text(label.left + 8, y, label.content, `semibold ${ink}`, 12));
@@ -90,7 +90,7 @@ function bandLabels({ state, term }, stranded, narrow) {
   if (state === 'follower' || state === 'starting') return [];
   if (state === 'pre-candidate' && stranded) return [`${name}: cannot reach a majority, so its term stays at ${term}`, name];
   if (state === 'leader' || state === 'candidate') return narrow ? [name] : [`${name}, term ${term}`, name];
-  return state === 'crashed' ? [name, 'Down'] : [name];
+  return [name];
 }
 
 /**
@@ -104,7 +104,7 @@ function bandShape(state, x, width, y) {
     case 'leader': return rect(x, y - 9, width, 18, 4, 'fill-solid');
     case 'candidate': return rect(x, y - 8.5, width, 17, 4, 'fill-card stroke-solid', stroke(2));
     case 'pre-candidate': return [rect(x, y - 8.5, width, 17, 4, 'fill-card'), rect(x, y - 8.5, width, 17, 4, 'fill-solid', { opacity: 0.16 })];
-    case 'crashed': return rect(x, y - 9, width, 18, 4, 'red fill-tint');
+    case 'down': return rect(x, y - 9, width, 18, 4, 'red fill-tint');
     case 'unreachable': return rect(x, y - 8.5, width, 17, 4, 'fill-card stroke-bad', stroke(1, '4 3'));
     case 'paused': case 'stopped': return rect(x, y - 9, width, 18, 4, 'fill-pick');
     default: return rect(x, y - 2, width, 4, 2, 'fill-solid', { opacity: 0.32 });
@@ -180,7 +180,7 @@ export function milestoneLabel(milestone) {
       return { texts: [`${action} up to ${milestone.index}`, action, `${milestone.node}: snapshot`], before: !milestone.sender };
     }
     case 'silent': {
-      const verb = { crashed: 'crashes', paused: 'is paused', stopped: 'stops', unreachable: 'falls silent' }[milestone.state];
+      const verb = { down: 'goes down', paused: 'is paused', stopped: 'stops', unreachable: 'falls silent' }[milestone.state];
       return { texts: [`${milestone.node} ${verb}`], bad: true, before: true };
     }
     case 'returned': return { texts: [`${milestone.node} ${milestone.restarted ? 'restarts' : milestone.state === 'paused' ? 'resumes' : 'returns'}`] };

@@ -174,7 +174,7 @@ function logRow(logs, grid, row, commit, tutorial) {
   const { indexes, x, left, cellWidth, cellHeight } = grid;
   const y = grid.y(row);
   const middle = y + cellHeight / 2;
-  const down = node.presence === 'crashed' || node.presence === 'unreachable';
+  const down = node.presence === 'down' || node.presence === 'unreachable';
   const badgeX = left - (narrow ? 11 : 17);
   const reported = node.lastIndex > 0;
   // A row is old if its report is overdue, or if the leader already knows of entries that the report lacks.

@@ -58,7 +58,7 @@ function itemsOf(app, node) {
   const pause = control('pause', 'Pause', host.isPlayground ? 'Freeze it with its memory intact' : 'Freeze the process (SIGSTOP)', 'pause');
   const resume = control('play', 'Resume', host.isPlayground ? 'Let it continue' : 'Continue the process (SIGCONT)', 'resume');
   const restart = control('replay', 'Restart', 'Start it again from its disk', 'start');
-  if (presence === 'crashed' || presence === 'stopped') return [restart];
+  if (presence === 'down' || presence === 'stopped') return [restart];
   if (presence === 'paused') return [resume, crash];
   if (presence !== 'up' && presence !== 'indirect') return [restart, resume];
 
