@@ -68,6 +68,7 @@ func TestMalformedBody_GetsOnlyTheHintThatItsTextSupports(t *testing.T) {
 	const (
 		cmd, powerShell, pasted = "cmd.exe ignores single quotes", "the double quotes are missing", "remove the backslashes"
 		single, empty, none     = "JSON needs double quotes", "a value is missing", "a valid example is"
+		variable                = "a shell does not expand a variable"
 	)
 	s := newServer(t, newFake())
 	for _, tc := range []struct{ body, want string }{
@@ -86,6 +87,12 @@ func TestMalformedBody_GetsOnlyTheHintThatItsTextSupports(t *testing.T) {
 		{`{"name":"a","value":"b: 'c', \"d\":,",}`, none},
 		{`{"name":"a","value":"b: 'c`, none},
 		{`{"name":"a" "holder":"alice"}`, none},
+		{`{"name":"a","ttl_ms":$TTL}`, variable},
+		{`{"ttl_ms": ${TTL}000}`, variable},
+		{`{"ttl_ms":$((2 * 1000))}`, variable},
+		{`$BODY`, variable},
+		{`{"value":"price:$5",}`, none},
+		{`{"ttl_ms":5$}`, none},
 		{`{name:"a"}`, none},
 		{`{`, none},
 		{`{}}`, none},
@@ -102,6 +109,44 @@ func TestMalformedBody_GetsOnlyTheHintThatItsTextSupports(t *testing.T) {
 	}
 }
 
+func TestLongMalformedBody_GetsOnlyATrueHintAboutItsStart(t *testing.T) {
+	check := func(body, want string) {
+		t.Helper()
+		if got := quotingHint(body, "{}"); !strings.HasPrefix(got, " ("+want) {
+			t.Errorf("%.12s…%s (%d bytes): got %q, want %q", body, body[len(body)-24:], len(body), got, want)
+		}
+	}
+	const none = "a valid example is"
+	check(`{"name":"`+strings.Repeat("a", 1024)+`","ttl_ms":}`, none)
+	for length := 980; length < 1030; length++ { // the examined part ends at each byte after the name
+		name := strings.Repeat("a", length)
+		check(`{name:`+name+`,holder:"alice"}`, none)
+		check(`{"name":"`+name+`:$A, 'b' \":, é\\","ttl_ms": 1,}`, none)
+		check(`{name:`+name+`,holder:alice}`, "the double quotes are missing")
+	}
+}
+
+func TestRead_IsNeverAdvisedToWrite(t *testing.T) {
+	s := newServerWithEveryRoute(t, newRegisterFake())
+	write := regexp.MustCompile(`PUT|POST|DELETE| -d `)
+	for _, rt := range routes {
+		if rt.method != "GET" {
+			continue
+		}
+		path := strings.NewReplacer("{$}", "", "{", "", "...}", "").Replace(rt.pattern)
+		for _, fields := range bodyFields {
+			for _, field := range fields {
+				target := path + "?" + field + "=7&other=1"
+				for _, method := range []string{"GET", "HEAD"} {
+					if w := do(t, s, method, target, ""); w.Code != 400 || write.MatchString(w.Body.String()) {
+						t.Errorf("%s %s: got %d %s; want 400 without advice to write", method, target, w.Code, w.Body)
+					}
+				}
+			}
+		}
+	}
+}
+
 // The test takes each example from the bytes that curl shows, and follows the advice that goes with it.
 func TestFieldsInURL_LeadToAnExampleThatWorks(t *testing.T) {
 	example := regexp.MustCompile(`JSON body.* -X (\w+) -d '([^']*)' if you leave out the backslashes`)
@@ -113,6 +158,9 @@ func TestFieldsInURL_LeadToAnExampleThatWorks(t *testing.T) {
 		}
 		s := newServerWithEveryRoute(t, backend)
 		for _, attempt := range []string{"GET", "POST", method} {
+			if attempt == "GET" && do(t, s, "GET", path, "").Code != 405 {
+				continue // a read gets no example
+			}
 			target := path + "?other=1&" + request.fields.Names[0] + "=%27$(reboot)"
 			shown := do(t, s, attempt, target, "").Body.String()
 			match := example.FindStringSubmatch(shown)
@@ -136,7 +184,8 @@ func TestFieldsInURL_AreNamedOnlyIfTheBodyHasThem(t *testing.T) {
 	}{
 		{"GET", "/v1/acquire?name=a&ttl_ms=1000", 405, "", "A POST takes name in a JSON body"},
 		{"POST", "/v1/acquire?request_id=r&wait_ms=1000", 400, "wait_ms", "A POST takes wait_ms in a JSON body"},
-		{"GET", "/v1/registers/a?value=v", 400, "value", "A PUT takes value in a JSON body"},
+		{"GET", "/v1/registers/a?value=v", 400, "value", ""},
+		{"PUT", "/v1/registers/a?value=v", 400, "value", "A PUT takes value in a JSON body"},
 		{"GET", "/v1/acquire?request_id=r", 405, "", ""}, // also a parameter
 		{"POST", "/v1/acquire?ttl=5", 400, "ttl", "A POST takes its fields in a JSON body"},
 		{"POST", "/v1/release?ttl_ms=1000", 400, "ttl_ms", "A POST takes its fields in a JSON body"},
