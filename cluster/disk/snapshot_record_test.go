@@ -173,6 +173,50 @@ func TestFolder_MissingFirstIndexAfterARestore_Opens(t *testing.T) {
 	succeed(t, reopen(f))
 }
 
+// A reader steps through the log from its first index, so that index must not be far below the first entry.
+func TestFolder_FirstIndexBelowTheSegment_IsCorrectedButHidesNoLoss(t *testing.T) {
+	const first = 1901
+	for name, tc := range map[string]struct {
+		snapshot        uint64
+		intact, damaged string
+		refused         bool
+	}{
+		"low index":                   {first - 1, `"MinIndex":19`, `"MinIndex":10`, false},
+		"missing index":               {first - 1, `"MinIndex"`, `"MinIndey"`, false},
+		"low index and a lost entry":  {first - 2, `"MinIndex":19`, `"MinIndex":10`, true},
+		"high index":                  {first - 1, `"MinIndex":1901`, `"MinIndex":1902`, true},
+		"high base within a snapshot": {first, `"BaseIndex":1901`, `"BaseIndex":1902`, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := &Folder{Path: t.TempDir(), Logger: hclog.NewNullLogger()}
+			s, err := f.Open()
+			succeed(t, err)
+			succeed(t, s.Stable.SetUint64([]byte(termKey), 1), takeSnapshot(s, tc.snapshot))
+			succeed(t, s.Log.StoreLogs([]*raft.Log{{Index: first, Term: 1}, {Index: first + 1, Term: 1}}))
+			succeed(t, s.Save(Identity{ID: "n1", Incarnation: "i", Formed: true}), s.Close())
+			before := string(contentOf(t, f))
+			after := strings.ReplaceAll(before, tc.intact, tc.damaged)
+			if after == before {
+				t.Fatalf("raft.db does not contain %s", tc.intact)
+			}
+			succeed(t, os.WriteFile(f.path(databaseFile), []byte(after), 0o600))
+			if tc.refused {
+				wantDamage(t, "Open", reopen(f), segmentsDir)
+				return
+			}
+			succeed(t, reopen(f))
+			contents, err := f.Read(func(log raft.LogStore) error {
+				got, err := log.FirstIndex()
+				if got != first {
+					t.Errorf("FirstIndex returned %d, want %d", got, first)
+				}
+				return errors.Join(err, log.GetLog(first, new(raft.Log)), log.GetLog(first+1, new(raft.Log)))
+			})
+			succeed(t, err, contents.Damage)
+		})
+	}
+}
+
 // The power fails before and after each fsync of a directory, and during and after each write of the
 // record. Package segments tests the steps inside a change of the log.
 func TestRecord_PowerCutAtAnyStep_NeverRefuses(t *testing.T) {

@@ -69,6 +69,10 @@ func (l *list) Load(string) (types.PersistentState, error) {
 		if err := json.Unmarshal(data, &s); err != nil || len(s.Segments) == 0 {
 			return types.PersistentState{}, oserr.Damagef("%s is damaged", listName)
 		}
+		// raft-wal reports MinIndex as the first index, even if damage has lowered it. No entry precedes
+		// BaseIndex, which the name of the file confirms, so this correction hides none.
+		first := &s.Segments[0]
+		first.MinIndex = max(first.MinIndex, first.BaseIndex)
 		l.recordChange(s.PersistentState, nil)
 	}
 	l.filledFrom = min(s.FilledFrom, s.NextSegmentID)
