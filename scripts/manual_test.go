@@ -53,7 +53,7 @@ func TestManual_CommandsDriveTheClusterAndNeverWaitForAnElection(t *testing.T) {
 	}
 	await(t, "n3 to store entry 2", func() bool { return c.status(t, "n3").LastIndex == 2 })
 	c.do(t, "heal").expect(t, 0)
-	c.awaitCommit(t, 3, "n3")
+	c.awaitCommit(t, 3, "n2", "n3")
 	c.do(t, "compact", "n3").expect(t, 0, "up to index 3")
 
 	c.do(t, "kill", "leader").expect(t, 0, "no running node is the leader", "timeout n2")
@@ -97,10 +97,10 @@ func TestManual_AdviceCountsVotersAndNamesAMissingQuorum(t *testing.T) {
 	c.do(t, "add").expect(t, 0)
 	c.do(t, "timeout", "n2").expect(t, 0, "; n4 is not a voter")
 	c.do(t, "isolate", "n2").expect(t, 0)
-	c.do(t, "status").expect(t, 0, "the leader n2 cannot reach a majority; start an election")
+	c.do(t, "status").expect(t, 0, "n2 leads, but cannot reach a majority; start an election")
 	c.do(t, "heal").expect(t, 0)
 	c.do(t, "pause", "n1").expect(t, 0)
-	const noQuorum = "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2 (n4 is not a voter)"
+	const noQuorum = "there is no quorum: the active nodes include 1 of 3 voters, and a majority is 2 (n4 is not a voter)"
 	for _, command := range []string{"kill n2", "status", "timeout n3"} {
 		r := c.do(t, strings.Fields(command)...)
 		r.expect(t, 0, noQuorum, "cluster.sh resume n1", "cluster.sh start n2")

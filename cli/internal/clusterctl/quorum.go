@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
@@ -18,20 +19,32 @@ type survey struct {
 	procs     processSet
 	statuses  map[string]wire.Status // of the running nodes that have responded
 	voters    nodeList               // empty if no node has reported the members
+	unmanaged nodeList               // the voters that were started by hand, whose state is unknown
 	lastTerms map[string]uint64      // the term of each node's last entry, if it is known
 }
 
-func (c *cluster) survey() survey {
-	s := survey{procs: c.processes(), lastTerms: map[string]uint64{}}
+func (c *cluster) survey() survey { return c.surveyOf(c.processes()) }
+
+func (c *cluster) surveyOf(procs processSet) survey {
+	s := survey{procs: procs, lastTerms: map[string]uint64{}}
 	s.statuses = c.statuses(s.procs.running())
 	responding := c.nodes.where(func(node string) bool { return s.statuses[node].ID != "" })
 	ctx, cancel := context.WithTimeout(c.ctx, 2*statusTimeout)
 	defer cancel()
+	var mu sync.Mutex // guards s.lastTerms
+	var requests sync.WaitGroup
 	for _, node := range responding {
-		if log, _ := c.api.Log(ctx, c.address(node), s.statuses[node].LastIndex, 1); len(log.Entries) > 0 {
-			s.lastTerms[node] = log.Entries[0].Term
-		}
+		requests.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, statusTimeout) // leaves time to request the members
+			defer cancel()
+			if log, _ := c.api.Log(ctx, c.address(node), s.statuses[node].LastIndex, 1); len(log.Entries) > 0 {
+				mu.Lock()
+				defer mu.Unlock()
+				s.lastTerms[node] = log.Entries[0].Term
+			}
+		})
 	}
+	requests.Wait()
 	var view wire.Cluster
 	if len(responding) > 0 {
 		_ = c.request(ctx, http.MethodGet, s.mostUpToDate(responding), "/v1/cluster", &view) // otherwise the voters are unknown
@@ -41,6 +54,7 @@ func (c *cluster) survey() survey {
 			s.voters = append(s.voters, member.ID)
 		}
 	}
+	s.unmanaged = s.voters.without(c.nodes...)
 	return s
 }
 
@@ -53,6 +67,13 @@ func (s survey) mostUpToDate(nodes nodeList) string {
 		}
 		return cmp.Compare(s.statuses[a].LastIndex, s.statuses[b].LastIndex)
 	})
+}
+
+// canCompareLogs reports whether mostUpToDate is certain. Committed logs never conflict, so their indexes suffice.
+func (s survey) canCompareLogs(nodes nodeList) bool {
+	lacksTerm := func(node string) bool { return s.lastTerms[node] == 0 && s.statuses[node].LastIndex > 0 }
+	mayConflict := func(node string) bool { return s.statuses[node].LastIndex > s.statuses[node].CommitIndex }
+	return !slices.ContainsFunc(nodes, lacksTerm) || !slices.ContainsFunc(nodes, mayConflict)
 }
 
 func (s survey) majority() int           { return len(s.voters)/2 + 1 }
@@ -68,27 +89,31 @@ func isCutTo(peer string, f wire.Fault) bool {
 	return f.Kind == faults.Cut && (f.Touches(peer, faults.In) || f.Touches(peer, faults.Out))
 }
 
-// connected returns the running voters that can reach a majority of the voters.
+// connected returns the running voters that can reach a majority, assuming that the unmanaged voters run.
 func (s survey) connected() nodeList {
 	return s.runningVoters().where(func(node string) bool {
-		reached := s.runningVoters().where(func(peer string) bool { return !s.cuts(node, peer) && !s.cuts(peer, node) })
+		reached := append(s.runningVoters(), s.unmanaged...).where(func(peer string) bool { return !s.cuts(node, peer) && !s.cuts(peer, node) })
 		return len(reached) >= s.majority()
 	})
 }
 
 // countVoters says how many voters are running, and names the running nodes that do not count.
 func (s survey) countVoters() string {
-	text := fmt.Sprintf("the running nodes include %d of %d voters, and a majority is %d", len(s.runningVoters()), len(s.voters), s.majority())
+	text := fmt.Sprintf("the active nodes include %d of %d voters, and a majority is %d", len(s.runningVoters()), len(s.voters), s.majority())
 	for _, node := range s.procs.running().without(s.voters...) {
 		text += fmt.Sprintf(" (%s is not a voter)", node)
+	}
+	if len(s.unmanaged) > 0 {
+		text += fmt.Sprintf(" (the state of %s is unknown)", s.unmanaged)
 	}
 	return text
 }
 
 // noQuorumAdvice says why no voter can reach a majority, and what to do. It returns "" if some voter
-// can, or if the voters are unknown.
+// can, or if the voters or their states are unknown.
 func (c *cluster) noQuorumAdvice(s survey) string {
-	if len(s.voters) == 0 || len(s.connected()) > 0 {
+	isUnknown := len(s.voters) == 0 || len(s.unmanaged) > 0
+	if isUnknown || len(s.connected()) > 0 {
 		return ""
 	}
 	if len(s.runningVoters()) >= s.majority() {
@@ -97,7 +122,7 @@ func (c *cluster) noQuorumAdvice(s survey) string {
 	text := "there is no quorum: " + s.countVoters()
 	silent := s.voters.without(s.procs.running()...)
 	if frozen := silent.where(s.procs.live().has); len(frozen) > 0 {
-		text += "; resume the paused voters with: " + c.command("resume "+frozen.String())
+		text += "; resume voters with: " + c.command("resume "+frozen.String())
 	}
 	if down := silent.without(s.procs.live()...).without(silent.where(c.hasReportedDamage)...); len(down) > 0 {
 		text += "; start voters with: " + c.command("start "+down.String())
@@ -108,6 +133,9 @@ func (c *cluster) noQuorumAdvice(s survey) string {
 // noLeaderAdvice says what to do about a cluster that has no leader.
 func (c *cluster) noLeaderAdvice(s survey) string {
 	if candidates := s.connected(); c.is(manual) && len(candidates) > 0 {
+		if !s.canCompareLogs(candidates) {
+			return "start an election with: " + c.command("timeout NODE")
+		}
 		return "start an election, for example with: " + c.command("timeout "+s.mostUpToDate(candidates))
 	}
 	return cmp.Or(c.noQuorumAdvice(s), "check the nodes with: "+c.command("status"))
@@ -123,7 +151,7 @@ func (c *cluster) reportStandstill(s survey) {
 	case len(leaders) == 0:
 		c.printf("no running node is the leader; %s", c.noLeaderAdvice(s))
 	case len(s.voters) > 0 && !slices.ContainsFunc(leaders, s.connected().has):
-		c.printf("the leader %s cannot reach a majority; %s", leaders[0], c.noLeaderAdvice(s))
+		c.printf("%s leads, but cannot reach a majority; %s", leaders[0], c.noLeaderAdvice(s))
 	}
 }
 

@@ -1,9 +1,14 @@
 package clusterctl
 
 import (
+	"encoding/json"
+	"net"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"leasehold/client"
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
 	"leasehold/internal/process"
@@ -22,19 +27,27 @@ func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
 		want            string // C stands for the command
 	}{
 		"a majority runs":      {running: "n2 n3", want: "start an election, for example with: C timeout n2"},
-		"a log is longer":      {running: "n2 n3", statuses: statuses{"n3": {LastIndex: 4}}, want: "start an election, for example with: C timeout n3"},
+		"a log is longer":      {running: "n2 n3", statuses: statuses{"n3": {LastIndex: 4, CommitIndex: 4}}, want: "start an election, for example with: C timeout n3"},
 		"a voter is isolated":  {running: "n1 n2 n3", statuses: statuses{"n1": cut(faults.Both)}, want: "start an election, for example with: C timeout n2"},
 		"one link is cut":      {running: "n1 n2 n3", statuses: statuses{"n1": cut(faults.In, "n2")}, want: "start an election, for example with: C timeout n1"},
 		"unknown voters":       {running: "n3", unknownVoters: true, want: "check the nodes with: C status"},
-		"a majority is dead":   {running: "n3", want: "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2; start voters with: C start n1 n2"},
-		"a majority is paused": {running: "n3", paused: "n1 n2", want: "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2; resume the paused voters with: C resume n1 n2"},
+		"a majority is dead":   {running: "n3", want: "there is no quorum: the active nodes include 1 of 3 voters, and a majority is 2; start voters with: C start n1 n2"},
+		"a majority is paused": {running: "n3", paused: "n1 n2", want: "there is no quorum: the active nodes include 1 of 3 voters, and a majority is 2; resume voters with: C resume n1 n2"},
 		"a shorter log has a later term": {
 			running: "n2 n3", statuses: statuses{"n2": {LastIndex: 5}, "n3": {LastIndex: 4}}, lastTerms: map[string]uint64{"n2": 2, "n3": 3},
 			want: "start an election, for example with: C timeout n3",
 		},
+		"a snapshot hides the term of a shorter log": {
+			running: "n1 n3", statuses: statuses{"n1": {LastIndex: 9}, "n3": {LastIndex: 5, CommitIndex: 5, SnapshotIndex: 5}}, lastTerms: map[string]uint64{"n1": 2},
+			want: "start an election with: C timeout NODE",
+		},
+		"a log could not be read": {
+			running: "n1 n3", statuses: statuses{"n1": {LastIndex: 9}, "n3": {LastIndex: 5}}, lastTerms: map[string]uint64{"n3": 3},
+			want: "start an election with: C timeout NODE",
+		},
 		"a nonvoter runs": {
 			running: "n3 n4",
-			want:    "there is no quorum: the running nodes include 1 of 3 voters, and a majority is 2 (n4 is not a voter); start voters with: C start n1 n2",
+			want:    "there is no quorum: the active nodes include 1 of 3 voters, and a majority is 2 (n4 is not a voter); start voters with: C start n1 n2",
 		},
 		"the only link is cut in one direction": {
 			running: "n2 n3", statuses: statuses{"n3": cut(faults.Out, "n2")},
@@ -55,5 +68,48 @@ func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
 		if got, want := c.noLeaderAdvice(s), strings.ReplaceAll(test.want, "C ", c.command("")); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
+	}
+}
+
+// No node responds with its log until all nodes have received the request.
+func TestSurvey_ReadsTheLogsConcurrently(t *testing.T) {
+	base, err := process.FreeBasePort(3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := cluster{ctx: t.Context(), directory: directory{nodes: firstNodes(3), basePort: base}}
+	if c.api, err = client.NewAPI(client.Config{Servers: c.addresses(c.nodes)}); err != nil {
+		t.Fatal(err)
+	}
+	defer c.api.Close()
+	var requests atomic.Int32
+	allArrived := make(chan struct{})
+	server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var body any = wire.Status{ID: "n", Role: "follower", LastIndex: 1}
+		if r.URL.Path == "/v1/log" {
+			if requests.Add(1) == 3 {
+				close(allArrived)
+			}
+			select {
+			case <-allArrived:
+			case <-r.Context().Done():
+			}
+			body = json.RawMessage(`{"entries":[{"index":1,"term":1}]}`)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(body) // the survey may have given up
+	})}
+	defer server.Close()
+	procs := processSet{}
+	for _, node := range c.nodes {
+		listener, err := net.Listen("tcp", c.address(node))
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() { _ = server.Serve(listener) }() // until Close
+		procs[node] = nodeProcess{}
+	}
+	if s := c.surveyOf(procs); len(s.lastTerms) != 3 {
+		t.Errorf("the survey found the last terms %v of %d nodes that responded, want 3 terms", s.lastTerms, len(s.statuses))
 	}
 }

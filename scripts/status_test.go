@@ -1,0 +1,56 @@
+package scripts_test
+
+import (
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestStatus_AdviceAboutTheQuorumNamesNoStateOrRole(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
+	row := regexp.MustCompile(`^n\d +127\.`)
+	word := regexp.MustCompile(`running|paused|dead|stopped|starting|leader|follower|candidate`)
+	c := newCluster(t)
+	c.do(t, "start", "--manual").expect(t, 0)
+	c.elect(t, "n1", "n2", "n3")
+	for _, step := range []struct{ command, advice string }{
+		{"isolate n1", "cannot reach a majority"},
+		{"kill n3", "no quorum: links are cut"},
+		{"pause n2", "resume n2"},
+		{"pause n1", "resume n1 n2"},
+		{"stop", "start the cluster"},
+	} {
+		c.do(t, strings.Fields(step.command)...).expect(t, 0)
+		status := c.do(t, "status")
+		status.expect(t, 0, step.advice)
+		for line := range strings.Lines(status.text) {
+			if !row.MatchString(line) && word.MatchString(line) {
+				t.Errorf("after %q, status printed %q, want %q only in the table", step.command, line, word.FindString(line))
+			}
+		}
+	}
+}
+
+func TestStatus_DoesNotCountVotersThatWereStartedByHandAsDead(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	for _, node := range []string{"n4", "n5"} {
+		serve := exec.CommandContext(t.Context(), program, "serve", "--id", node, "--address", c.address(node), "--data", t.TempDir(), "--join", c.address("n1"))
+		if err := serve.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = serve.Wait() }) // the end of the test kills it
+	}
+	await(t, "five voters", func() bool { return strings.Contains(c.send(t, "n1", "GET", "/v1/cluster", "").body, `"voters":5`) })
+	c.do(t, "kill", "n3").expect(t, 0)
+	c.commit(t, "a", "n1", "n2", "n4", "n5")
+	if status := c.do(t, "status"); status.code != 0 || strings.Contains(status.text, "no quorum") {
+		t.Errorf("with four of five voters, status exited with %d, want 0 and no verdict on the quorum:\n%s", status.code, status.text)
+	}
+}
