@@ -52,7 +52,7 @@ import { ends, revealsHolder } from './watch.mjs';
  * @property {Timed | null} end
  * @property {number} timerAt When its TTL last started, or NaN if the stream has not reported that.
  * @property {number} usedAt When its token was last used while it was live.
- * @property {Timed[]} lateUses The renewals and writes with its token after it was lost.
+ * @property {Timed[]} lateUses The renewals, releases and writes with its token after it was lost.
  */
 
 /**

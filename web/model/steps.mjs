@@ -151,7 +151,7 @@ export function addTrace(boot, trace) {
     const ms = record.t_us / 1000;
     const lost = record.seq > boot.seq + 1;
     if (lost) addGap(boot, previous?.ms ?? 0, ms);
-    const state = stateAfter(previous?.state ?? initialState, record, lost, boot.manual);
+    const state = stateAfter(previous?.state ?? initialState, record, lost);
     const contact = resetsTimer(previous?.state ?? state, record) ? ms : lost ? NaN : previous?.contact ?? NaN;
     const step = { ms, record, state, contact, response: null };
     addStep(boot, step);
@@ -231,17 +231,16 @@ function resetsTimer(state, record) {
  * @param {RaftState} before
  * @param {TraceRecord} record
  * @param {boolean} lost Whether the records before this one were overwritten unread.
- * @param {boolean} [manual]
  * @returns {RaftState}
  */
-function stateAfter(before, record, lost, manual) {
+function stateAfter(before, record, lost) {
   // Raft stores a term before it adopts the term in memory, which is what every record reports.
   const term = Math.max(before.term, record.term, record.stored_term ?? 0);
   const round = roundAfter(before.round, record, term > before.term);
   const knowsLeader = record.type === 'role' || record.type === 'received';
   const appended = record.stored === 'append' ? (record.log_index ?? 0) + (record.entries ?? 0) - 1 : null;
   return update(before, {
-    role: roleOf(record.role, round, manual),
+    role: roleOf(record.role, round),
     term,
     leader: knowsLeader ? record.leader ?? '' : before.leader,
     vote: record.stored === 'vote' ? record.peer ?? '' : term > before.term ? '' : before.vote,
@@ -253,13 +252,13 @@ function stateAfter(before, record, lost, manual) {
 }
 
 /**
+ * A node counts as a follower until it asks for a pre-vote or raises its term, because some elections skip Pre-Vote.
  * @param {string} role The role that Raft reports.
  * @param {Round | null} round
- * @param {boolean} [manual] Without Pre-Vote, a node counts as a follower until it has raised its term.
  * @returns {Role}
  */
-function roleOf(role, round, manual) {
-  if (role === 'candidate') return round?.rpc === 'request_vote' ? 'candidate' : manual ? 'follower' : 'pre-candidate';
+function roleOf(role, round) {
+  if (role === 'candidate') return round?.rpc === 'request_vote' ? 'candidate' : round ? 'pre-candidate' : 'follower';
   return role === 'leader' || role === 'follower' ? role : 'stopped';
 }
 

@@ -16,8 +16,9 @@ import { figureOf } from '../view/cluster/figure.mjs';
 import { footnote } from '../view/cluster/footnote.mjs';
 import { milestoneLabel } from '../view/cluster/lanes.mjs';
 import { replaySummary } from '../view/cluster/replay.mjs';
+import { lanes } from '../view/fencing/lanes.mjs';
 import { versusCard } from '../view/fencing/versus.mjs';
-import { headline } from '../view/header.mjs';
+import { headline, notices } from '../view/header.mjs';
 import { fakeNodes, pollAll } from './raftfixtures.mjs';
 
 const textOf = (child) => (Array.isArray(child) ? child.map(textOf).join('') : child?.children ? textOf(child.children) : child || '');
@@ -175,4 +176,28 @@ test('a process that has ended for an unknown reason is not said to have crashed
   const cluster = clusterAt(history, 800);
   assert.equal(figureOf(cluster.nodes[2], cluster).title, 'Down');
   assert.deepEqual(milestones(history, 800).flatMap((milestone) => milestoneLabel(milestone).texts), ['n3 goes down']);
+});
+
+test('a node that skips Pre-Vote is never a pre-candidate', () => {
+  const { history } = stateOf(3, (n1, n2) => {
+    n1.call(n2, { rpc: 'timeout_now' }, [999, 1000, 1001]);
+    n2.become(1000.1, 'candidate');
+    n2.vote(1005, 3, 'n2');
+  });
+  assert.deepEqual([1003, 1006].map((t) => clusterAt(history, t).nodes[1].role), ['follower', 'candidate']);
+});
+
+test('a refused request, which may be a release, is not called a renewal', () => {
+  const event = (t, index, kind, cause) => ({ t, index, term: 2, kind, cause, name: 'jobs', holder: 'alice', token: 4 });
+  const events = [event(0, 4, 'granted'), event(2000, 5, 'expired'), event(4000, 6, 'refused', 'lease_lost')];
+  const watch = { events, timer: null, subject: { lease: 'jobs' } };
+  const story = storyAt({ watch, diaries: [] }, 5000);
+  assert.match(textOf(versusCard(story, watch, 0, true, {})), /still tried to use this token/);
+  assert.match(JSON.stringify(lanes(story, { from: 0, to: 5000, width: 1200, height: 300, register: '' })), /tries to use the token/);
+});
+
+test('the advice for a silent cluster says what may be running', () => {
+  const state = stateOf(3, (...nodes) => nodes);
+  const app = { ...state, api: { gateway: true, history: state.history }, poller: {} };
+  assert.match(textOf(notices(app)), /If the nodes are running, check the gateway/);
 });

@@ -141,8 +141,8 @@ export function notices(app) {
     allSilent && !host.isPlayground && [
       start ? ['No node responds. Resume the nodes if they are paused, or start them again with ', h('code', null, start), '.']
         : 'No node responds. If the nodes have stopped, start them again in the way in which you started them.',
-      api.gateway && ' If it is running, check the gateway, which needs a restart after the cluster was wiped or restored.',
-      elsewhere && [' If it is running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
+      api.gateway && ' If the nodes are running, check the gateway, which needs a restart after the cluster was wiped or restored.',
+      elsewhere && [' If the nodes are running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
     ],
     mirrors.length > 0 && (isHomeDown || run?.scenario.kills) && [
       `This page came from ${api.home}, which ${isHomeDown ? 'is down' : 'the scenario may kill'}. If a reload fails, open the web UI at `,

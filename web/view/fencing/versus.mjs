@@ -147,7 +147,7 @@ function provenBelief(grant, { t }) {
   const name = nameOf(actor);
   const base = { subtitle: `What the log proves about ${name}`, actor, token };
   if (late) {
-    const use = late.register ? 'wrote with' : 'tried to renew';
+    const use = late.register ? 'wrote with' : 'tried to use';
     const detail = `In entry ${late.index}, ${name} still ${use} this token, ${seconds(late.t - grant.to)} after the lease had ended.`;
     return { ...base, headline: holds, detail, relation: 'unequal' };
   }
