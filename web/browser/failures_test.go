@@ -236,3 +236,34 @@ func checkForgotten(p *page, prefix string) {
 		p.waitForNoText("main", prefix)
 	}
 }
+
+func TestUI_ClaimsNothingAboutLeasesUntilARestartedNodeLearnsTheCommitIndex(t *testing.T) {
+	for name, threshold := range map[string]string{"without a snapshot": "1000", "with an older snapshot": "3"} {
+		t.Run(name, func(t *testing.T) {
+			c := startCluster(t, 3, append([]string{"--snapshot-threshold", threshold, "--snapshot-interval", "100ms"}, steady...)...)
+			n := c.nodes[0]
+			if threshold == "3" {
+				n.waitUntil("has a snapshot", func(s status) bool { return s.SnapshotIndex > 0 })
+			}
+			n.waitUntilApplied(c.acquire("job", "alice"))
+			for _, each := range c.nodes {
+				each.kill()
+			}
+			n.start()
+
+			p := open(t, n.url)
+			p.expectDown(c.others(n)...)
+			p.waitForText(".list", "until a leader tells it which entries are committed")
+			p.showView("Leases")
+			p.waitForText(".table-note", "No lease is known yet")
+			p.waitForNoText(".stats", "0 held")
+			eval[string](p, `location.hash = 'fencing&lease=job'`)
+			p.waitForText(".truth", "Not known yet")
+			p.checkAccessibility("the Fencing view")
+			match(t, "Not known yet", p.texts(".truth")[0]) // a read would have returned by now
+
+			c.nodes[1].start()
+			p.waitForText(".truth", "alice")
+		})
+	}
+}

@@ -99,6 +99,27 @@ export function whyNoQuorum(cluster) {
 }
 
 /**
+ * Returns the highest commit index that a node has reported up to a time. Each restart resets the index to 0.
+ * @param {NodeHistory | undefined} node
+ * @param {number} t
+ */
+export const highestCommit = (node, t) => Math.max(0, ...node?.boots.map((boot) => stateAt({ boots: [boot] }, t).commit) ?? []);
+
+/**
+ * Returns how far the log was committed at the time of the cluster, or NaN if restarts have hidden that.
+ * @param {History} history
+ * @param {Cluster} cluster
+ */
+export function committedIndex(history, { t, nodes, majority }) {
+  const reported = Math.max(0, ...allNodes(history).map((node) => highestCommit(node, t)));
+  if (nodes.filter((node) => isUp(node) && node.commit > 0).length >= majority) return reported;
+  // Any entry that a process finds on its disk may be committed. Only entry 1 exists in a new cluster too.
+  const currentOrNext = allNodes(history).map(({ boots }) => boots.find((boot) => boot.knownUntil + boot.offset >= t) ?? boots.at(-1));
+  const stored = Math.max(...currentOrNext.map((boot) => boot?.changes[0]?.state.lastIndex ?? 0));
+  return stored > Math.max(1, reported) ? NaN : reported;
+}
+
+/**
  * @param {Fault} fault
  * @param {string} peer
  */

@@ -1,6 +1,6 @@
 // Derives the contents of the timeline's lanes: each node's roles, and the entries that it stored.
 
-import { clusterAt } from './cluster.mjs';
+import { clusterAt, highestCommit } from './cluster.mjs';
 
 /** @import { History, NodeHistory } from './history.mjs' */
 /** @import { Silence } from './outages.mjs' */
@@ -88,7 +88,7 @@ export function burstsOf(history, from, to, resolution, all) {
   for (const burst of bursts) {
     const { t, leader, first, last, term } = burst;
     burst.followers = nodes.map(({ id }) => id).filter((id) => id !== leader && stores(id, first, term, Math.min(to, t + prompt)));
-    burst.committed = nodes.some(({ id, commit }) => commit >= last && stores(id, last, term, to));
+    burst.committed = nodes.some(({ id }) => highestCommit(history.nodes.get(id), to) >= last && stores(id, last, term, to));
   }
   return bursts;
 }

@@ -164,6 +164,8 @@ export class Fencing {
   async #read() {
     const { api, events, watch } = this;
     if (this.#reading || this.#eventsAtRead === watch.events || !events.node) return;
+    // A restarted node has applied only its snapshot until it learns the commit index.
+    if (events.history.nodes.get(events.node)?.status?.commit_index === 0) return;
     this.#reading = true;
     const { lease, register } = watch.subject;
     const [node, before, sentAt] = [events.node, watch.events, performance.now()];

@@ -216,8 +216,8 @@ function oldEntryNote(cluster, cellOf) {
   const { leader, nodes } = cluster;
   const old = oldEntryOnMajority(cluster, cellOf);
   return old && leader && note('Entry from an earlier term (§5.4.2)',
-    `${old.holders} of ${nodes.filter((node) => node.voter).length} nodes store entry ${old.index} of term ${old.term}, but ${leader.id} may not commit it by counting copies, `,
-    `because a later leader might still overwrite it. ${leader.id} commits it once a majority stores an entry of term ${leader.term}.`);
+    `${old.holders} of ${nodes.filter((node) => node.voter).length} nodes store entry ${old.index} of term ${old.term}, but ${leader.id} does not know whether it is committed, `,
+    `and counting copies cannot prove that. ${leader.id} commits it once a majority stores an entry of term ${leader.term}.`);
 }
 
 /**

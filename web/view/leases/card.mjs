@@ -1,5 +1,6 @@
 // The Leases card of the Cluster view: up to three leases, now or at an earlier time.
 
+import { committedIndex } from '../../model/cluster.mjs';
 import { cardRows, summarize } from '../../model/leasepast.mjs';
 import { isLed, timersRun } from '../../model/leases.mjs';
 import { number } from '../../model/words.mjs';
@@ -7,7 +8,7 @@ import { button, cardHead, userText } from '../controls.mjs';
 import { fieldsOf } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
 import { acquire, acquireFields, askToAcquire } from './actions.mjs';
-import { dash, expiry, holderOf, noLeaderNote, unappliedNote } from './parts.mjs';
+import { dash, expiry, holderOf, isUnapplied, noLeaderNote, unappliedNote } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Cluster } from '../../model/cluster.mjs' */
@@ -37,7 +38,7 @@ export function leaseCard(app, options) {
   const { table, past, ready } = app.leases;
   past.hold(!live);
   const present = ready && table.prefix === '' ? summarize(table, selected) : null;
-  const summary = live ? present : past.at(Math.max(0, ...cluster.nodes.map((node) => node.commit)));
+  const summary = live ? present : past.at(committedIndex(app.player.shown, cluster));
   const rows = summary ? cardRows(summary, selected, maxRows) : [];
   const visible = live ? rows.map(({ name }) => name) : [];
   app.leases.show({ prefix: '', selected, visible, queues: true });
@@ -53,7 +54,7 @@ export function leaseCard(app, options) {
       h('div.row.last', null, column('Queue'),
         live && button('Acquire', () => askToAcquire(app, select), { icon: 'plus', class: 'small push' }))),
     rows.map((lease) => row(lease, clock, options)),
-    rows.length === 0 && h('p.lease-note', null, live && !summary && cluster.manual && !app.history.life ? unappliedNote : emptyNote(summary, live)),
+    rows.length === 0 && h('p.lease-note', null, live && isUnapplied(app) ? unappliedNote : emptyNote(summary, live)),
     rows.length > 0 && rows.length < maxRows && !clock.hasLeader && h('p.foot', null, noLeaderNote));
 }
 

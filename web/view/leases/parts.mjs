@@ -5,6 +5,7 @@ import { clip, duration } from '../../model/words.mjs';
 import { ttlBar, userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
 
+/** @import { App } from '../../app.mjs' */
 /** @import { LeaseState } from '../../model/leases.mjs' */
 
 /** @typedef {{t: number, running: boolean, hasLeader: boolean}} Clock The time on the screen, and whether timers run. */
@@ -12,6 +13,16 @@ import { h } from '../dom.mjs';
 export const noLeaderNote = 'No leader is known, and only a leader expires leases. A new leader restarts every TTL, unless the expiry is already in its log.';
 
 export const unappliedNote = 'A node that has just started knows no leases until a leader tells it which entries are committed.';
+
+/**
+ * Reports whether the lease table may be empty only because the nodes that respond have not applied their logs.
+ * @param {App} app
+ */
+export function isUnapplied({ cluster, history, leases }) {
+  const up = cluster.nodes.filter((node) => node.presence === 'up');
+  const awaitsCommit = !history.life || up.every((node) => node.commit === 0);
+  return up.length > 0 && awaitsCommit && leases.table.leases.size === 0;
+}
 
 export const stateNames = { held: 'Held', cooling: 'Cooling', shared: 'Shared', free: 'Free' };
 

@@ -11,7 +11,7 @@ import { at, crown, drawing, termClass } from '../shapes.mjs';
 import { VirtualTable } from '../table.mjs';
 import { askToAcquire } from './actions.mjs';
 import { leaseDetails } from './details.mjs';
-import { age, dash, expiry, holderOf, noLeaderNote, unappliedNote } from './parts.mjs';
+import { age, dash, expiry, holderOf, isUnapplied, noLeaderNote, unappliedNote } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Category, Column, Listing, Query } from '../../model/leaselist.mjs' */
@@ -130,16 +130,17 @@ export class LeasesView {
   /** @param {Listing} listing */
   #counts({ counts }) {
     const { ready, table } = this.app.leases;
+    const known = ready && !isUnapplied(this.app);
     const stat = (/** @type {Category} */ category, /** @type {string} */ title, /** @type {string} */ note) =>
       h('button.card.stat', { type: 'button', 'aria-pressed': category === this.#query.category, onclick: () => this.#change({ category }) },
         h('span', null, title),
         h('span.figures', null,
           h('b', { class: category === 'expiring' && counts.expiring > 0 && 'bad' },
-            ready ? `${number(counts[category])}${category === 'all' && table.truncated ? '+' : ''}` : '–'),
+            known ? `${number(counts[category])}${category === 'all' && table.truncated ? '+' : ''}` : '–'),
           h('span', null, note)));
     return [
-      stat('all', this.#prefix ? 'Matching leases' : 'All leases', `${number(counts.held)} held`),
-      stat('queued', 'With a queue', `${count(counts.waiters, 'client')} waiting`),
+      stat('all', this.#prefix ? 'Matching leases' : 'All leases', known ? `${number(counts.held)} held` : ''),
+      stat('queued', 'With a queue', known ? `${count(counts.waiters, 'client')} waiting` : ''),
       stat('expiring', 'Close to expiry', 'at most 20% of TTL left'),
       stat('cooling', 'Cooling', 'closed by a lock delay'),
     ];
@@ -235,8 +236,8 @@ export class LeasesView {
   #emptyNote({ counts }) {
     const note = (/** @type {string} */ title, /** @type {string} */ text) => [h('b', null, title), h('p', null, text)];
     if (!isValidPrefix(this.#prefix)) return note('No name can start like that', nameRule);
-    if (this.app.cluster.manual && !this.app.history.life) return note('No lease is known yet', unappliedNote);
-    if (!this.app.leases.ready) return note('Loading the leases…', this.app.events.node ? '' : 'The web UI is waiting for a node to respond.');
+    if (isUnapplied(this.app)) return note('No lease is known yet', unappliedNote);
+    if (!this.app.leases.ready) return note('Loading the leases…', this.app.events.node ? '' : 'The web UI is waiting for a node to list them.');
     if (counts.all > 0) return note('No lease is in this state', 'Select the first count above to see the others.');
     if (this.#prefix) return note('No lease has this prefix', 'The filter matches the beginning of a name, and is case-sensitive.');
     return note('No lease is held', 'A lease is a lock that expires unless its holder renews it. Select Acquire to create one.');
