@@ -54,7 +54,7 @@ func (p *program) gateway(c *urfave.Context, a *access) error {
 	}
 	log := newNodeLog(p.stderr)
 	defer log.close()
-	cfg.Logger = quotingLogger{hclog.New(&hclog.LoggerOptions{Name: "gateway", Output: log})}
+	cfg.Logger = newLogger(hclog.LoggerOptions{Name: "gateway", Output: log})
 	isLocal := isLoopback(l.Addr().String())
 	cfg.Lab = isLocal || c.Bool("allow-lab")
 	if !isLocal {

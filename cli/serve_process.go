@@ -91,7 +91,7 @@ func (l *nodeLog) close() {
 type quotingLogger struct{ hclog.Logger }
 
 func (l quotingLogger) Log(level hclog.Level, message string, args ...any) {
-	if level >= l.GetLevel() {
+	if level >= min(l.GetLevel(), hclog.Info) { // limitingLogger needs the events at every level
 		l.Logger.Log(level, plain.Line(message), quoteValues(args)...)
 	}
 }

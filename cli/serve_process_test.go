@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -191,4 +192,21 @@ func TestGCPercent_FallsAsConnectionsGrow(t *testing.T) {
 			t.Errorf("gcPercent(%d) = %d, want %d", goroutines, got, want)
 		}
 	}
+}
+
+func TestServe_WithoutAQuorum_OmitsRepeatedLines(t *testing.T) {
+	t.Parallel()
+	addresses := []string{unusedAddress(t), unusedAddress(t), unusedAddress(t)}
+	members := fmt.Sprintf("n1=%s,n2=%s,n3=%s", addresses[0], addresses[1], addresses[2])
+	var nodes []*server
+	for i, address := range addresses {
+		nodes = append(nodes, startAsync(t, t.TempDir(), address, "--id", fmt.Sprint("n", i+1), "--cluster", members))
+	}
+	survivor := nodes[0]
+	survivor.until(t, "Raft starts", func() bool { return strings.Contains(survivor.stderr.String(), "entering follower state") })
+	nodes[1].stop(t)
+	nodes[2].stop(t)
+	notice := regexp.MustCompile(`entering candidate state.*repeats of this line are omitted`)
+	survivor.until(t, "it omits repeats", func() bool { return notice.MatchString(survivor.stderr.String()) })
+	survivor.stop(t)
 }
