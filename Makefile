@@ -7,7 +7,7 @@ LAST_RELEASE = $(shell head -n 3 scripts/releases.txt)
 SOLUTIONS := examples/exercises/solutions
 
 # Some tools drop the permission to execute when they unpack a ZIP file.
-$(shell [ -x scripts/cluster.sh ] || find scripts docs/clients httpapi -name '*.sh' -exec grep -l '^.!/' {} + | xargs chmod +x)
+$(shell find scripts docs/clients httpapi -name '*.sh' ! -perm -100 -exec grep -q '^.!/' {} ';' -exec chmod +x {} + 2>/dev/null)
 
 # Go compiles a package again for each set of flags. With this variable, the build, the tests and the
 # programs that the tests build all share the compiled packages.

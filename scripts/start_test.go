@@ -154,4 +154,8 @@ func TestMake_RestoresThePermissionToExecute(t *testing.T) {
 	const unpack = `mkdir -p scripts docs/clients httpapi && cp "$0/Makefile" . && printf '#!/bin/sh\necho ran\n' >scripts/cluster.sh`
 	sh.run(t, "sh", "-c", unpack, repository).expect(t, 0)
 	sh.run(t, "make", "status").expect(t, 0, "ran")
+
+	// The user may already have repaired some of the scripts.
+	sh.run(t, "sh", "-c", "cat scripts/cluster.sh >scripts/submission.sh").expect(t, 0)
+	sh.run(t, "make", "submission").expect(t, 0, "ran")
 }
