@@ -94,6 +94,32 @@ func TestCluster_Wipe_KeepsRaftFilesWithoutANodeIdentity(t *testing.T) {
 	c.holdsOnly(t, "n1/raft.db", "n1/snapshots/2-9-1/state.bin")
 }
 
+func TestCluster_WithoutTheFileSize_ReportsTheDataThatItKeeps(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	size := filepath.Join(c.folder, "size")
+	c.run(t, "rm", size).expect(t, 0)
+	c.do(t, "wipe").expect(t, 1, "size is missing, but these nodes are still running")
+	c.do(t, "stop").expect(t, 0, "size is missing, but these nodes are still running")
+	c.do(t, "wipe").expect(t, 0, "the data of n1 n2 n3 was kept")
+
+	// A smaller cluster in the same directory does not own the data of n3.
+	if err := os.WriteFile(size, []byte("2 "+c.port+"\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	c.do(t, "wipe").expect(t, 0, "contains other files (see n3)")
+}
+
+func TestCluster_Start_RefusesTheBasePortOfSurvivingNodes(t *testing.T) {
+	first, second := newCluster(t), anotherCluster(t)
+	second.env = append(second.env, "LEASEHOLD_BASE_PORT="+first.port)
+	first.do(t, "start", "4").expect(t, 0)
+	first.do(t, "kill", "n1,n2,n3").expect(t, 0)
+	second.do(t, "start", "3").expect(t, 1, "nothing was started", "node n4 of the cluster in "+first.folder)
+	second.holdsOnly(t)
+	first.do(t, "start").expect(t, 0, " leads at ")
+}
+
 // Concurrent starts have the effect of one start: each node runs once, stop finds all of them, and wipe
 // leaves nothing.
 func TestCluster_ConcurrentStarts_StartEachNodeOnce(t *testing.T) {

@@ -89,7 +89,11 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 // directory of another user may be unreadable, so lab mode counts too.
 func (p nodeProcess) isLocal() bool {
 	lab, _ := p.flags.boolean("lab")
-	return lab || filepath.IsAbs(p.data) && exists(filepath.Join(filepath.Dir(p.data), "size"))
+	return lab || p.hasClusterDirectory()
+}
+
+func (p nodeProcess) hasClusterDirectory() bool {
+	return filepath.IsAbs(p.data) && exists(filepath.Join(filepath.Dir(p.data), "size"))
 }
 
 // readBasePort sets the base port for a new cluster.
@@ -123,6 +127,9 @@ func (c *cluster) checkPorts(nodes nodeList) error {
 	if slices.ContainsFunc(nodes, func(node string) bool { return exists(c.path(node + ".pid")) }) {
 		patience = 2 * time.Second
 	}
+	if !exists(c.path("size")) {
+		nodes = c.withSurvivors(nodes, allNodes())
+	}
 	var taken nodeList
 	if c.await(patience, func() bool { taken = c.takenPorts(nodes); return len(taken) == 0 }) {
 		return nil
@@ -135,7 +142,7 @@ func (c *cluster) checkPorts(nodes nodeList) error {
 	message += plain.Sprintf("Requests to these ports, such as http://%s/, do not reach your cluster.\n", c.address(taken[0]))
 
 	free := directory{basePort: c.basePort + 100}
-	for free.basePort < min(c.basePort+10000, 65000) && len(free.takenPorts(c.nodes)) > 0 {
+	for free.basePort < min(c.basePort+10000, 65000) && len(free.takenPorts(free.withSurvivors(c.nodes, others))) > 0 {
 		free.basePort += 100
 	}
 	port := strconv.Itoa(free.basePort)
@@ -146,6 +153,17 @@ func (c *cluster) checkPorts(nodes nodeList) error {
 To delete it and start again: %s
 To keep it and start another: %s`, message, c.startOver(min(max(len(c.nodes), 3), 5), basePortVariable, port),
 		c.command("start", basePortVariable, port, directoryVariable, c.dir+"-2"))
+}
+
+// withSurvivors returns the nodes of a new cluster, and the live nodes of any other local cluster with the
+// same base port. Their ports must be free too, because they would take the new nodes for their dead members.
+func (d *directory) withSurvivors(nodes nodeList, machine []nodeProcess) nodeList {
+	return possibleNodes.where(func(node string) bool {
+		return nodes.has(node) || slices.ContainsFunc(machine, func(p nodeProcess) bool {
+			isScripted := p.flags.value("lab-control") != "" || p.hasClusterDirectory()
+			return isScripted && p.id == node && p.address == d.address(node)
+		})
+	})
 }
 
 func (d *directory) takenPorts(nodes nodeList) nodeList {
@@ -161,6 +179,8 @@ func (c *cluster) describeListener(node string, others []nodeProcess) string {
 			return fmt.Sprintf("a node of the cluster of user %s (process %d)", p.OtherUser, p.PID)
 		case exists(filepath.Join(dir, "size")):
 			return fmt.Sprintf("node %s of the cluster in %s (process %d); stop that cluster with: %s", p.id, dir, p.PID, c.command("stop", directoryVariable, dir))
+		case p.Paused: // it would not act on SIGTERM
+			return fmt.Sprintf("paused node %s with the data directory %s (process %d); stop it with: kill -9 %[3]d", p.id, p.data, p.PID)
 		default:
 			return fmt.Sprintf("node %s with the data directory %s (process %d); stop it with: kill %[3]d", p.id, p.data, p.PID)
 		}

@@ -62,3 +62,14 @@ func TestDefaultServers_AdviseStartingOnlyIfNoNodeIsLive(t *testing.T) {
 		}
 	}
 }
+
+func TestDescribeListener_AdvisesASignalThatStopsTheNode(t *testing.T) {
+	var c cluster
+	c.basePort = defaultBasePort
+	for isPaused, want := range map[bool]string{false: "kill 42", true: "kill -9 42"} {
+		orphan := nodeProcess{Info: process.Info{PID: 42, Paused: isPaused}, id: "n1", address: c.address("n1"), data: "/deleted/n1"}
+		if got := c.describeListener("n1", []nodeProcess{orphan}); !strings.HasSuffix(got, want) {
+			t.Errorf("paused=%v: got %q, want the advice %q", isPaused, got, want)
+		}
+	}
+}

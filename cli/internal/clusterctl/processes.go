@@ -130,7 +130,7 @@ func (d *directory) state(procs processSet, node string) string {
 	return stopped
 }
 
-// checkNoOrphans fails if nodes are still running after their cluster directory was deleted.
+// checkNoOrphans fails if nodes are still running after their cluster directory, or its file size, was deleted.
 func (c *cluster) checkNoOrphans() error {
 	procs := c.processesOf(possibleNodes)
 	var orphans []string
@@ -140,9 +140,16 @@ func (c *cluster) checkNoOrphans() error {
 	if len(orphans) == 0 {
 		return nil
 	}
-	return failf(`the directory %s was deleted, but these nodes are still running: %s
-A running node notices this within seconds and stops. To stop all nodes now, including paused ones: %s`,
-		c.dir, strings.Join(orphans, ", "), c.command("stop"))
+	return failf(`%s, but these nodes are still running: %s
+To stop all nodes now, including paused ones: %s`, c.describeLoss(), strings.Join(orphans, ", "), c.command("stop"))
+}
+
+// describeLoss says what is gone from a cluster directory that lacks the file size.
+func (d *directory) describeLoss() string {
+	if len(d.existing(possibleNodes...)) > 0 {
+		return "the file " + d.path("size") + " is missing"
+	}
+	return "the directory " + d.dir + " was deleted"
 }
 
 // awaitExit waits for nodes to exit, and returns the processes that they still have after the limit.

@@ -26,7 +26,7 @@ func (c *cluster) stop(args []string) error {
 			c.reportOtherClusters()
 			return nil
 		}
-		c.printf("the directory %s was deleted, but these nodes are still running: %s", c.dir, c.nodes)
+		c.printf("%s, but these nodes are still running: %s", c.describeLoss(), c.nodes)
 	}
 	procs := c.processes()
 	split := c.currentPartition(procs)
@@ -95,6 +95,11 @@ func (c *cluster) wipe() error {
 		if err := c.checkNoOrphans(); err != nil {
 			return err
 		}
+		// Without the file size, nothing proves that this command has created the data.
+		if kept := possibleNodes.where(c.hasData); len(kept) > 0 {
+			c.printf("the data of %s was kept, because %s; to discard it, remove the directories and files of these nodes yourself", kept, c.describeLoss())
+			return nil
+		}
 		c.printf("there is no cluster in %s", c.dir)
 		c.reportOtherClusters()
 		return nil
@@ -117,7 +122,7 @@ func (c *cluster) wipe() error {
 	if exists(c.dir) {
 		message += "; the directory was kept because it contains other files"
 	}
-	if kept := c.nodes.where(func(node string) bool { return exists(c.path(node)) }); len(kept) > 0 {
+	if kept := c.existing(possibleNodes...); len(kept) > 0 {
 		message += " (see " + strings.Join(kept, ", ") + ")"
 	}
 	c.printf("%s", message)
