@@ -178,6 +178,8 @@ type link struct {
 	probe   *transport.Probe // used only by runLink; nil while there is no connection
 	contact replica.Contact  // guarded by peers.mu
 	refusal string           // the last refusal that was logged; used only by runLink
+
+	failingSince time.Time // zero if the last probe has succeeded; used only by runLink
 }
 
 // nextContact returns the contact after another response. The probe was sent at the time asked, and
@@ -229,6 +231,7 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 			l.contact = nextContact(l.contact, hello, asked, committed)
 			p.countLocked(r, l.member, hello)
 			p.mu.Unlock()
+			l.succeeded(p.node)
 		} else if ctx.Err() == nil {
 			if oserr.Is(err, syscall.ECONNREFUSED) {
 				p.mu.Lock()
@@ -254,10 +257,24 @@ func pauseAfterProbe(asked time.Time) time.Duration {
 	return max(untilMultiple, replica.ProbeInterval*3/4)
 }
 
+// notableSilence is how long probes must have failed for the peer's return to be logged.
+const notableSilence = 3 * time.Second
+
+// succeeded logs the end of a failure. That event also makes the log show the next failure in full.
+func (l *link) succeeded(n *Node) {
+	if !l.failingSince.IsZero() && time.Since(l.failingSince) >= notableSilence {
+		n.log.Info("a peer responds again", "node", l.peer.ID)
+	}
+	l.failingSince = time.Time{}
+}
+
 // failed handles a probe that got no response. If the peer refuses this node, the operator must
 // act, so the reason is logged as a warning, once.
 func (l *link) failed(n *Node, err error) {
 	n.log.Debug("a peer does not respond", "node", l.peer.ID, "error", err)
+	if l.failingSince.IsZero() {
+		l.failingSince = time.Now()
+	}
 	refused, ok := errors.AsType[*transport.RefusedError](err)
 	if !ok {
 		return
