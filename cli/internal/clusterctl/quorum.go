@@ -132,8 +132,11 @@ func (c *cluster) noQuorumAdvice(s survey) string {
 
 // noLeaderAdvice says what to do about a cluster that has no leader.
 func (c *cluster) noLeaderAdvice(s survey) string {
+	if len(s.unmanaged) > 0 && len(s.runningVoters()) < s.majority() {
+		return s.countVoters()
+	}
 	if candidates := s.connected(); c.is(manual) && len(candidates) > 0 {
-		if !s.canCompareLogs(candidates) {
+		if len(s.unmanaged) > 0 || !s.canCompareLogs(candidates) {
 			return "start an election with: " + c.command("timeout NODE")
 		}
 		return "start an election, for example with: " + c.command("timeout "+s.mostUpToDate(candidates))

@@ -24,6 +24,7 @@ func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
 		statuses        statuses
 		lastTerms       map[string]uint64
 		unknownVoters   bool
+		unmanaged       nodeList
 		want            string // C stands for the command
 	}{
 		"a majority runs":      {running: "n2 n3", want: "start an election, for example with: C timeout n2"},
@@ -45,6 +46,14 @@ func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
 			running: "n1 n3", statuses: statuses{"n1": {LastIndex: 9}, "n3": {LastIndex: 5}}, lastTerms: map[string]uint64{"n3": 3},
 			want: "start an election with: C timeout NODE",
 		},
+		"the majority depends on unmanaged voters": {
+			running: "n2", unmanaged: nodeList{"x4", "x5"},
+			want: "the active nodes include 1 of 5 voters, and a majority is 3 (the state of x4 x5 is unknown)",
+		},
+		"the logs of unmanaged voters are unknown": {
+			running: "n1 n2 n3", unmanaged: nodeList{"x4", "x5"},
+			want: "start an election with: C timeout NODE",
+		},
 		"a nonvoter runs": {
 			running: "n3 n4",
 			want:    "there is no quorum: the active nodes include 1 of 3 voters, and a majority is 2 (n4 is not a voter); start voters with: C start n1 n2",
@@ -60,7 +69,7 @@ func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
 		}
 		s := survey{procs: processSet{}, statuses: test.statuses, lastTerms: test.lastTerms}
 		if !test.unknownVoters {
-			s.voters = firstNodes(3)
+			s.voters, s.unmanaged = append(firstNodes(3), test.unmanaged...), test.unmanaged
 		}
 		for node := range strings.FieldsSeq(test.running + " " + test.paused) {
 			s.procs[node] = nodeProcess{Info: process.Info{Paused: strings.Contains(test.paused, node)}}
