@@ -1998,7 +1998,7 @@ components:
         action: {$ref: '#/components/schemas/ControlRequest/properties/action'}
         state:
           enum: [running, paused, dead, stopped]
-          description: The state of the process after the action. A dead process has crashed, and a stopped process was shut down by the script.
+          description: The state of the process after the action. A stopped process was shut down by the script, and a dead process has ended in any other way.
         output: {type: string, description: 'The last 4 KiB of what the script printed, for people to read.'}
     Timeout:
       type: object

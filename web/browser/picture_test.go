@@ -11,6 +11,7 @@ import (
 var picture = flag.String("picture", "", "the file to which TestPicture writes the screenshot for the README")
 
 // TestPicture takes the screenshot for the README. It looks best with the font Inter installed.
+// Reduce the file to 256 colors, for example with pngquant, before you commit it.
 //
 //	go -C web/browser test -run Picture -picture ../../docs/page.png
 func TestPicture(t *testing.T) {
