@@ -32,7 +32,7 @@ const (
 func newLogger(options hclog.LoggerOptions) hclog.Logger {
 	shared := &repeats{series: map[string]*series{}}
 	limit := func(logger hclog.Logger) hclog.Logger {
-		return limitingLogger{Logger: logger, repeats: shared, isRaft: logger.Name() == options.Name+".raft"}
+		return limitingLogger{Logger: logger, repeats: shared, exclude: options.Exclude, isRaft: logger.Name() == options.Name+".raft"}
 	}
 	options.SubloggerHook = limit
 	return quotingLogger{limit(hclog.New(&options))}
@@ -42,15 +42,22 @@ func newLogger(options hclog.LoggerOptions) hclog.Logger {
 type limitingLogger struct {
 	hclog.Logger
 	repeats *repeats
-	isRaft  bool // the library also logs retries at the level info, so its lines are not events
+	exclude func(hclog.Level, string, ...any) bool // hclog's option Exclude; may be nil
+	isRaft  bool                                   // the library also logs retries at the level info, so its lines are not events
 }
 
 func (l limitingLogger) Log(level hclog.Level, message string, args ...any) {
-	if isEvent := level == hclog.Info && !l.isRaft; isEvent || l.GetLevel() <= hclog.Debug {
+	isEvent := level == hclog.Info && !l.isRaft
+	switch {
+	case isEvent || l.GetLevel() <= hclog.Debug:
 		l.repeats.endAll()
 		l.Logger.Log(level, message, args...)
-	} else if notice, isShown := l.repeats.add(identify(message, args)); isShown {
-		l.Logger.Log(level, message, slices.Concat(args, notice)...)
+	case level < l.GetLevel() || l.exclude != nil && l.exclude(level, message, args...):
+		// A line that hclog discards must not count, because it might be the line with the notice.
+	default:
+		if notice, isShown := l.repeats.add(identify(message, args)); isShown {
+			l.Logger.Log(level, message, slices.Concat(args, notice)...)
+		}
 	}
 }
 

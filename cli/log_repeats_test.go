@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync"
@@ -15,7 +16,7 @@ import (
 
 func loggerAt(level hclog.Level) (hclog.Logger, *strings.Builder) {
 	var log strings.Builder
-	return newLogger(hclog.LoggerOptions{Name: "n1", Level: level, Output: &log}), &log
+	return newLogger(hclog.LoggerOptions{Name: "n1", Level: level, Output: &log, Exclude: isDisconnect}), &log
 }
 
 func expectInLog(t *testing.T, log fmt.Stringer, text string, want int) {
@@ -106,6 +107,23 @@ func TestRepeats_EventsAndTheLevelDebug_OmitNothing(t *testing.T) {
 	expectInLog(t, log, "admin", 100)
 	expectInLog(t, log, "failed", 100)
 	expectInLog(t, log, "omitted", 0)
+}
+
+func TestRepeats_DiscardedLines_DoNotCount(t *testing.T) {
+	const message = "failed to decode incoming command"
+	logger, log := loggerAt(hclog.Error)
+	for range 100 {
+		logger.Warn("below the level")
+		logger.Error(message, "error", io.ErrUnexpectedEOF)
+	}
+	logger.SetLevel(hclog.Info)
+	for range 100 {
+		logger.Warn("below the level")
+		logger.Error(message, "error", errors.New("unknown rpc type"))
+	}
+	expectInLog(t, log, "below the level", repeatsShown)
+	expectInLog(t, log, message, repeatsShown)
+	expectInLog(t, log, repeatsNotice, 2)
 }
 
 func TestRepeats_ManyDifferentLines_UseBoundedMemory(t *testing.T) {

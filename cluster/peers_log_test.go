@@ -1,30 +1,34 @@
-package cluster
+package cluster_test
 
 import (
-	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
 )
 
-func TestLink_LogsTheEndOfALongSilenceOnce(t *testing.T) {
-	for failures, want := range map[int]int{0: 0, 1: 0, 10: 1} {
+func TestLog_NamesAPeerOnceWhenItReturnsAfterALongSilence(t *testing.T) {
+	for silence, want := range map[time.Duration]int{time.Second: 0, 10 * time.Second: 1} {
 		synctest.Test(t, func(t *testing.T) {
-			var log strings.Builder
-			n := &Node{log: hclog.New(&hclog.LoggerOptions{Output: &log})}
-			l := link{peer: Peer{ID: "n2"}}
-			for range failures {
-				l.failed(n, io.EOF)
-				time.Sleep(time.Second)
+			lines := make(logLines, 10_000)
+			configure := func(cfg *cluster.Config) { cfg.Logger = hclog.New(&hclog.LoggerOptions{Name: cfg.ID, Output: lines}) }
+			c := clustertest.New(t, 3, clustertest.Options{Configure: configure})
+			leader, follower := c.Leader().ID(), c.Follower().ID()
+			c.Crash(follower)
+			time.Sleep(silence)
+			c.Start(follower)
+			time.Sleep(10 * time.Second)
+			log := ""
+			for len(lines) > 0 {
+				log += <-lines
 			}
-			l.succeeded(n)
-			time.Sleep(time.Minute)
-			l.succeeded(n)
-			if got := strings.Count(log.String(), "responds again: node=n2"); got != want {
-				t.Errorf("after %d s of failed probes, the return was logged %d times, want %d", failures, got, want)
+			if got := strings.Count(log, leader+": a peer responds again: node="+follower); got != want {
+				t.Errorf("after a silence of %v, %s logged the return of %s %d times, want %d:\n%s", silence, leader, follower, got, want, log)
 			}
 		})
 	}
