@@ -145,6 +145,17 @@ func TestStart_NoticesARebuiltProgram(t *testing.T) {
 	expectNoWarning(c.do(t, "restart"))
 }
 
+// A paused node does not act on SIGTERM.
+func TestScript_WithoutAProgram_AdvisesSIGKILL(t *testing.T) {
+	sh := shell{dir: t.TempDir(), env: []string{"MAKEFLAGS=", "LEASEHOLD="}}
+	script, err := filepath.Abs("cluster.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sh.run(t, "sh", "-c", `mkdir scripts && cp "$0" scripts`, script).expect(t, 0)
+	sh.run(t, "bash", "scripts/cluster.sh", "stop").expect(t, 1, "cannot build leasehold", "run kill -9 with")
+}
+
 func TestMake_RestoresThePermissionToExecute(t *testing.T) {
 	sh := shell{dir: t.TempDir(), env: []string{"MAKEFLAGS="}}
 	repository, err := filepath.Abs("..")
