@@ -243,7 +243,10 @@ func TestUI_ClaimsNothingAboutLeasesUntilARestartedNodeLearnsTheCommitIndex(t *t
 			c := startCluster(t, 3, append([]string{"--snapshot-threshold", threshold, "--snapshot-interval", "100ms"}, steady...)...)
 			n := c.nodes[0]
 			if threshold == "3" {
-				n.waitUntil("has a snapshot", func(s status) bool { return s.SnapshotIndex > 0 })
+				first := c.acquire("a", "bob")
+				c.acquire("b", "bob")
+				c.acquire("c", "bob")
+				n.waitUntil("has a snapshot with a lease", func(s status) bool { return s.SnapshotIndex >= first })
 			}
 			n.waitUntilApplied(c.acquire("job", "alice"))
 			for _, each := range c.nodes {

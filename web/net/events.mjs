@@ -83,6 +83,11 @@ export class EventStream {
     this.api = api;
   }
 
+  /** Whether stale reads may go to the stream's node. A restarted node has applied only its snapshot until it learns the commit index. */
+  get isReadable() {
+    return this.node !== '' && this.history.nodes.get(this.node)?.status?.commit_index !== 0;
+  }
+
   /**
    * Returns a function that unsubscribes. Earlier events are in `recent`.
    * @param {(notice: Notice) => void} listener

@@ -163,9 +163,7 @@ export class Fencing {
   /** Reads the lease and the register if an event has changed them. Stale reads work at any node, and without a leader. */
   async #read() {
     const { api, events, watch } = this;
-    if (this.#reading || this.#eventsAtRead === watch.events || !events.node) return;
-    // A restarted node has applied only its snapshot until it learns the commit index.
-    if (events.history.nodes.get(events.node)?.status?.commit_index === 0) return;
+    if (this.#reading || this.#eventsAtRead === watch.events || !events.isReadable) return;
     this.#reading = true;
     const { lease, register } = watch.subject;
     const [node, before, sentAt] = [events.node, watch.events, performance.now()];

@@ -92,11 +92,11 @@ export class LeaseFeed {
 
   /** Runs for as long as the page is open. */
   async run() {
-    for (; ; await sleep(this.ready || !this.events.node ? checkPeriod : 0)) {
+    for (; ; await sleep(this.ready || !this.events.isReadable ? checkPeriod : 0)) {
       const { prefix } = this.#interest;
       const { table } = this;
       if (prefix !== table.prefix && (table.truncated || !prefix.startsWith(table.prefix))) this.#startOver(prefix, this.events.index);
-      if (!this.events.node || this.api.locked || !this.api.canReach(this.events.node)) continue;
+      if (!this.events.isReadable || this.api.locked || !this.api.canReach(this.events.node)) continue;
       const name = this.ready && this.#nextLease();
       if (name) await this.#readLease(name);
       const shared = this.#nextShared();
