@@ -56,14 +56,14 @@ func TestManual_CommandsDriveTheClusterAndNeverWaitForAnElection(t *testing.T) {
 	c.awaitCommit(t, 3, "n2", "n3")
 	c.do(t, "compact", "n3").expect(t, 0, "up to index 3")
 
-	c.do(t, "kill", "leader").expect(t, 0, "no running node is the leader", "timeout n2")
+	c.do(t, "kill", "leader").expect(t, 0, "no active node leads", "timeout n2")
 	c.do(t, "timeout", "n1").expect(t, 1, "scripts/cluster.sh start n1")
 	c.do(t, "pause", "n2").expect(t, 0)
 	c.do(t, "limit", "n2", "3").expect(t, 1, "scripts/cluster.sh resume n2")
-	c.do(t, "start", "n1").expect(t, 0, "no running node is the leader")
+	c.do(t, "start", "n1").expect(t, 0, "no active node leads")
 	c.do(t, "start", "--no-manual").expect(t, 1, "scripts/cluster.sh restart --no-manual")
 
-	c.do(t, "restart", "--no-slow").expect(t, 0, "manual mode is on", "no running node is the leader")
+	c.do(t, "restart", "--no-slow").expect(t, 0, "manual mode is on", "no active node leads")
 	c.do(t, "stop").expect(t, 0)
 	c.do(t, "wipe").expect(t, 0)
 	c.holdsOnly(t)

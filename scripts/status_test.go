@@ -14,9 +14,9 @@ func TestStatus_AdviceAboutTheQuorumNamesNoStateOrRole(t *testing.T) {
 	row := regexp.MustCompile(`^n\d +127\.`)
 	word := regexp.MustCompile(`running|paused|dead|stopped|starting|leader|follower|candidate`)
 	c := newCluster(t)
-	c.do(t, "start", "--manual").expect(t, 0)
-	c.elect(t, "n1", "n2", "n3")
 	for _, step := range []struct{ command, advice string }{
+		{"start --manual", "start an election"},
+		{"timeout n1", "manual mode is on"},
 		{"isolate n1", "cannot reach a majority"},
 		{"kill n3", "no quorum: links are cut"},
 		{"pause n2", "resume n2"},
@@ -24,6 +24,9 @@ func TestStatus_AdviceAboutTheQuorumNamesNoStateOrRole(t *testing.T) {
 		{"stop", "start the cluster"},
 	} {
 		c.do(t, strings.Fields(step.command)...).expect(t, 0)
+		if step.command == "timeout n1" {
+			await(t, "n1 to lead", func() bool { return c.send(t, "n1", "GET", "/readyz", "").status == 200 })
+		}
 		status := c.do(t, "status")
 		status.expect(t, 0, step.advice)
 		for line := range strings.Lines(status.text) {
@@ -60,7 +63,7 @@ func TestStatus_InManualMode_AllowsForALeaderThatWasStartedByHand(t *testing.T) 
 	c.send(t, "n4", "POST", "/v1/timeout", "")
 	await(t, "n4 to lead", func() bool { return c.status(t, "n4").Role == "leader" })
 	await(t, "n1 to follow", func() bool { return c.status(t, "n1").Role == "follower" })
-	if status := c.do(t, "status"); status.code != 0 || strings.Contains(status.text, "leader") {
+	if status := c.do(t, "status"); status.code != 0 || strings.Contains(status.text, "lead") {
 		t.Errorf("while n4 leads, status exited with %d, want 0 and no statement about a leader:\n%s", status.code, status.text)
 	}
 }

@@ -153,7 +153,7 @@ func (c *cluster) reportStandstill(s survey) {
 	case !c.is(manual) || len(s.statuses) == 0: // an election starts by itself, or nothing is known
 	case len(s.unmanaged) > 0: // one of those voters may lead
 	case len(leaders) == 0:
-		c.printf("no running node is the leader; %s", c.noLeaderAdvice(s))
+		c.printf("no active node leads; %s", c.noLeaderAdvice(s))
 	case len(s.voters) > 0 && !slices.ContainsFunc(leaders, s.connected().has):
 		c.printf("%s leads, but cannot reach a majority; %s", leaders[0], c.noLeaderAdvice(s))
 	}
