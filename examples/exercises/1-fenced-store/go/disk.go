@@ -3,10 +3,15 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 )
+
+// unfinishedPrefix begins the name of each temporary file of Save.
+const unfinishedPrefix = ".unfinished-"
 
 // Disk keeps files in a directory. You do not need to change it.
 type Disk struct{ dir string }
@@ -21,10 +26,12 @@ func (d Disk) Load(file string) ([]byte, error) {
 // Save replaces a file atomically and durably: a reader, even after a crash, finds either the old or
 // the new content, and finds the new content once Save has returned. Two calls are two separate
 // steps, and the process can crash between them.
+//
+// While Save runs, the directory also contains a temporary file whose name begins with ".unfinished-".
 func (d Disk) Save(file string, content []byte) error {
 	pausePoint("before it saves " + file)
 	defer pausePoint("after it has saved " + file)
-	f, err := os.CreateTemp(d.dir, ".unfinished-")
+	f, err := os.CreateTemp(d.dir, unfinishedPrefix)
 	if err != nil {
 		return err
 	}
@@ -33,7 +40,7 @@ func (d Disk) Save(file string, content []byte) error {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	if err := os.Rename(f.Name(), filepath.Join(d.dir, file)); err != nil {
-		return err
+		return errors.Join(err, os.Remove(f.Name()))
 	}
 	// The new name is durable only after the directory has been synced too.
 	dir, err := os.Open(d.dir)
@@ -41,6 +48,17 @@ func (d Disk) Save(file string, content []byte) error {
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// removeUnfinished deletes the temporary files that a crash during Save has left, also in subdirectories.
+// main calls it before NewStore, when no Save can be running.
+func (d Disk) removeUnfinished() error {
+	return fs.WalkDir(os.DirFS(d.dir), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || !strings.HasPrefix(entry.Name(), unfinishedPrefix) {
+			return err
+		}
+		return os.Remove(filepath.Join(d.dir, path))
+	})
 }
 
 // pausePoint lets the check pause a request, as a slow disk could. Without the check, it does nothing.

@@ -30,7 +30,11 @@ func main() {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		log.Fatal(err)
 	}
-	store := NewStore(Disk{dir})
+	disk := Disk{dir}
+	if err := disk.removeUnfinished(); err != nil {
+		log.Fatal(err)
+	}
+	store := NewStore(disk)
 
 	// The server calls these handlers concurrently, each request on its own goroutine.
 	http.HandleFunc("PUT /files/{name}", func(w http.ResponseWriter, r *http.Request) {

@@ -11,6 +11,8 @@ import threading
 from pathlib import Path
 from types import FrameType
 
+UNFINISHED_PREFIX = ".unfinished-"  # begins the name of each temporary file of save
+
 
 class Disk:
     def __init__(self, directory: str) -> None:
@@ -33,14 +35,20 @@ class Disk:
         A reader, even after a crash, finds either the old or the new content, and finds the new
         content once save has returned. Two calls are two separate steps, and the process can crash
         between them.
+
+        While save runs, the directory also contains a temporary file whose name begins with ".unfinished-".
         """
         pause_point(f"before it saves {file}")
-        descriptor, unfinished = tempfile.mkstemp(prefix=".unfinished-", dir=self.directory)
-        with open(descriptor, "wb") as f:
-            f.write(content)
-            f.flush()
-            os.fsync(descriptor)
-        os.replace(unfinished, self.directory / file)
+        descriptor, unfinished = tempfile.mkstemp(prefix=UNFINISHED_PREFIX, dir=self.directory)
+        try:
+            with open(descriptor, "wb") as f:
+                f.write(content)
+                f.flush()
+                os.fsync(descriptor)
+            os.replace(unfinished, self.directory / file)
+        except Exception:
+            os.remove(unfinished)
+            raise
         # The new name is durable only after the directory has been synced too.
         descriptor = os.open(self.directory, os.O_RDONLY)
         try:
@@ -48,6 +56,15 @@ class Disk:
         finally:
             os.close(descriptor)
         pause_point(f"after it has saved {file}")
+
+    def remove_unfinished(self) -> None:
+        """Deletes the temporary files that a crash during save has left, also in subdirectories.
+
+        main calls it before it creates the Store, when no save can be running.
+        """
+        for path in self.directory.rglob(UNFINISHED_PREFIX + "*"):
+            if path.is_file():
+                path.unlink()
 
 
 def pause_point(where: str) -> None:

@@ -71,7 +71,9 @@ def main() -> None:
     if len(sys.argv) != 3:
         sys.exit("usage: main.py ADDRESS DIRECTORY")
     host, _, port = sys.argv[1].rpartition(":")
-    store = Store(Disk(sys.argv[2]))
+    disk = Disk(sys.argv[2])
+    disk.remove_unfinished()
+    store = Store(disk)
     with Server((host, int(port)), Handler) as server:
         server.store = store
         server.serve_forever()
