@@ -26,6 +26,10 @@ check: RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env 
 # project's tools. `make check` tests all packages.
 NOT_QUICK = ./bench ./cli/internal/... ./client/internal/... ./scripts/... ./torture/...
 
+# `make test` includes these two packages nevertheless. They patch the source code as text, so any change
+# can break them.
+PATCHING = $(wildcard ./cli/internal/exercise/plantedbug ./torture/mutants)
+
 # The tests of these packages mostly wait for processes that they have started.
 WAITING = ./cli ./docs/clients ./scripts ./torture ./cli/internal/conformance
 
@@ -93,7 +97,7 @@ bench: build ## benchmark a local cluster of three nodes (90 seconds)
 
 test: ## run the quick tests (about 3 minutes)
 	@echo 'Running the quick tests. The first run takes about 3 minutes on two cores.'
-	@if scripts/tests.sh except '$(NOT_QUICK)' -short -vet=off $(RACE) -timeout 20m; \
+	@if scripts/tests.sh except '$(NOT_QUICK)' -short -vet=off $(RACE) -timeout 20m $(PATCHING); \
 	then echo "PASS: the quick tests passed. 'make check' runs all tests."; \
 	else code=$$?; echo 'FAIL: the quick tests failed. The details are above.'; exit $$code; fi
 

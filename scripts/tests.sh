@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Selects tests. The flags are passed to `go test`.
+# Selects tests. The flags, and any packages after them, are passed to `go test`.
 #
 #   scripts/tests.sh except 'PACKAGE...' [FLAG...]    test all other packages that have tests
 #   scripts/tests.sh shortened                        list the tests that -short shortens or skips

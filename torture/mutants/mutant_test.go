@@ -40,7 +40,7 @@ func TestMutants_ApplyAndCompile(t *testing.T) {
 		t.Run(m.ID, func(t *testing.T) {
 			overlay, err := m.Overlay(root(t), t.TempDir())
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("update this mutant's file in torture/mutants/testdata to match the changed code: %v", err)
 			}
 			if testing.Short() {
 				return

@@ -27,15 +27,17 @@ func newJob(t *testing.T, seed uint64) *exercise.Job {
 // A change of lease or cluster/expiry can outdate the edits in bugs.go, or add an import that the
 // working copy lacks.
 func TestFreshCopy_EveryBugStillApplies(t *testing.T) {
+	const bugsFile = "cli/internal/exercise/plantedbug/bugs.go"
 	packages := slices.Concat(editable, imported)
 	for seed := range uint64(len(bugs)) {
 		files, err := freshCopy(root, seed)
 		if err != nil {
-			t.Fatalf("update bug %d in bugs.go: %v", seed, err)
+			t.Errorf("update bug %d (counted from 0) in %s to match the changed code; a student would get this error: %v", seed, bugsFile, err)
+			continue
 		}
 		for _, e := range bugOf(seed) {
 			if !bytes.Contains(files[e.file], []byte(e.after)) {
-				t.Errorf("update bug %d in bugs.go: %s no longer has the comment\n%s", seed, e.file, e.before)
+				t.Errorf("update bug %d (counted from 0) in %s: %s no longer has the comment\n%s", seed, bugsFile, e.file, e.before)
 			}
 			if formatted, err := format.Source(files[e.file]); err != nil || !bytes.Equal(formatted, files[e.file]) {
 				t.Errorf("bug %d leaves %s unformatted, which gives it away (%v)", seed, e.file, err)
