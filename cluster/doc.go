@@ -28,9 +28,10 @@
 // # Where to start reading
 //
 // Start with [Node.Acquire] in acquire.go. It calls leadership.write in write.go, which hands the
-// command to the proposer in propose.go. When Raft has committed the entry, statemachine.go passes
-// it to package fsm, and the result returns through proposer.commit. The other subjects are in
-// the following files. The directories health, membership and replica are in the directory internal.
+// command to the proposer in propose.go. The call into Raft is in internal/raftfix/apply.go. When
+// Raft has committed the entry, statemachine.go passes it to package fsm, and the result returns
+// through proposer.commit. The other subjects are in the following files. The directories health,
+// membership and replica are in the directory internal.
 //
 //	a waiting acquire   wait.go, expiry/conn.go, expiry/wait.go, and untilDisconnect in httpapi/conn.go
 //	an expiry           leadership.go, expiry/keeper.go, expiry/propose.go

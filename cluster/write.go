@@ -9,32 +9,6 @@ import (
 	"leasehold/lease"
 )
 
-// Outcome is the result of a write.
-type Outcome struct {
-	Result lease.Result
-	// Remaining is the time until the grant or lock delay in Result.Lease ends, on the leader's
-	// lease clock. It is 0 if a later entry has ended that grant or lock delay.
-	Remaining time.Duration
-	ClusterID string
-	// Waited is the time that the request spent in the lease's queue, or 0 if it did not wait.
-	Waited time.Duration
-	// Answered is nil or a function that does nothing.
-	//
-	// Deprecated: A grant lasts whether or not its response reaches the client.
-	Answered func(written bool)
-}
-
-// Release ends a grant at the request of its holder.
-func (n *Node) Release(ctx context.Context, c lease.Release) (Outcome, error) {
-	ctx, cancel := withResponseTimeout(ctx)
-	defer cancel()
-	l, err := n.requireLeader(ctx)
-	if err != nil {
-		return Outcome{}, err
-	}
-	return l.write(ctx, &proposal{command: c})
-}
-
 // write proposes a client's command in this leader's term, and waits for the outcome.
 func (l *leadership) write(ctx context.Context, p *proposal) (Outcome, error) {
 	p.term = l.term
@@ -82,6 +56,17 @@ func (l *leadership) refusal(out Outcome) *Refusal {
 	}
 	l.node.machine.View(func(t *lease.Table) { refused.Last = t.LastEnded(out.Result.Name) })
 	return refused
+}
+
+// Release ends a grant at the request of its holder.
+func (n *Node) Release(ctx context.Context, c lease.Release) (Outcome, error) {
+	ctx, cancel := withResponseTimeout(ctx)
+	defer cancel()
+	l, err := n.requireLeader(ctx)
+	if err != nil {
+		return Outcome{}, err
+	}
+	return l.write(ctx, &proposal{command: c})
 }
 
 // Renew restarts the TTL of a grant. If c.UnrenewedSince is set and the grant was renewed after
@@ -154,4 +139,19 @@ func (n *Node) Revoke(ctx context.Context, c lease.Revoke) (Outcome, error) {
 		return Outcome{}, err
 	}
 	return l.write(ctx, &proposal{command: c})
+}
+
+// Outcome is the result of a write.
+type Outcome struct {
+	Result lease.Result
+	// Remaining is the time until the grant or lock delay in Result.Lease ends, on the leader's
+	// lease clock. It is 0 if a later entry has ended that grant or lock delay.
+	Remaining time.Duration
+	ClusterID string
+	// Waited is the time that the request spent in the lease's queue, or 0 if it did not wait.
+	Waited time.Duration
+	// Answered is nil or a function that does nothing.
+	//
+	// Deprecated: A grant lasts whether or not its response reaches the client.
+	Answered func(written bool)
 }

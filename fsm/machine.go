@@ -11,18 +11,6 @@ import (
 	"leasehold/lease"
 )
 
-// Config contains the callbacks of a [Machine].
-type Config struct {
-	// Observe, if set, is called with the result of every entry. It runs on Raft's FSM goroutine,
-	// so it must return quickly and must not call into Raft.
-	Observe func(lease.Result)
-	// Restored, if set, is called after a snapshot has replaced the state.
-	Restored func()
-	// Fail is called once, when an entry cannot be applied or a snapshot has an unknown version. It
-	// must stop the node. No later entry or snapshot takes effect.
-	Fail func(error)
-}
-
 // Machine is the state machine of one node.
 type Machine struct {
 	cfg Config
@@ -47,11 +35,6 @@ type Machine struct {
 }
 
 var _ raft.FSM = (*Machine)(nil)
-
-// New returns a machine with an empty state.
-func New(cfg Config) *Machine {
-	return &Machine{cfg: cfg, table: new(lease.Table), events: newEventLog(), snapshotLock: make(chan struct{}, 1)}
-}
 
 // Apply implements raft.FSM. It returns a [lease.Result], or an error if this entry or an earlier
 // entry could not be decoded.
@@ -88,6 +71,23 @@ func (m *Machine) fail(err error) error {
 		m.cfg.Fail(err)
 	}
 	return err
+}
+
+// Config contains the callbacks of a [Machine].
+type Config struct {
+	// Observe, if set, is called with the result of every entry. It runs on Raft's FSM goroutine,
+	// so it must return quickly and must not call into Raft.
+	Observe func(lease.Result)
+	// Restored, if set, is called after a snapshot has replaced the state.
+	Restored func()
+	// Fail is called once, when an entry cannot be applied or a snapshot has an unknown version. It
+	// must stop the node. No later entry or snapshot takes effect.
+	Fail func(error)
+}
+
+// New returns a machine with an empty state.
+func New(cfg Config) *Machine {
+	return &Machine{cfg: cfg, table: new(lease.Table), events: newEventLog(), snapshotLock: make(chan struct{}, 1)}
 }
 
 // Snapshot implements raft.FSM and takes constant time. It returns an error after Apply has failed,

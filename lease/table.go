@@ -6,6 +6,45 @@ import (
 	"github.com/tidwall/btree"
 )
 
+// Table is the replicated state. The zero value is an empty table.
+//
+// A Table is not safe for concurrent use: its owner must apply entries one at a time and block
+// readers while doing so. A [Snapshot] may be read at any time.
+//
+// The records are stored in copy-on-write B-trees. The trees keep the names sorted, which listings
+// and reproducible snapshots require, and taking a snapshot copies only their roots.
+type Table struct {
+	leases    leaseTree
+	held      int // number of leases that are held
+	cooling   int // number of leases that are in a lock delay
+	waiters   waitQueue
+	registers btree.Map[string, *Register]
+	ended     endedRing
+	requests  requestIndex
+	bytes     int64 // estimated size of the leases and registers; see size.go
+
+	demands  map[string]*demand // by lease name; see reserve.go
+	reserved int                // number of free slots that are reserved for waiters
+
+	clusterID string
+	leader    Lead  // the latest Lead command
+	leadEntry Entry // the entry that contained the latest Lead command
+	applied   Entry // the last applied entry
+	level     int   // see level.go; 0 stands for level 1
+
+	hash stateHash
+}
+
+// Apply applies command c of log entry e. The caller must apply entries in index order. A command
+// can fail only by being refused, which [Result.Err] reports.
+func (t *Table) Apply(e Entry, c Command) Result {
+	r := c.apply(t, e)
+	r.Entry = e
+	t.applied = e
+	t.raiseFeatureLevel(c)
+	return r
+}
+
 // Result is the outcome of applying an entry.
 type Result struct {
 	Entry Entry
@@ -50,45 +89,6 @@ func (r Result) with(l *Lease) Result {
 	default:
 		r.Lease = l
 	}
-	return r
-}
-
-// Table is the replicated state. The zero value is an empty table.
-//
-// A Table is not safe for concurrent use: its owner must apply entries one at a time and block
-// readers while doing so. A [Snapshot] may be read at any time.
-//
-// The records are stored in copy-on-write B-trees. The trees keep the names sorted, which listings
-// and reproducible snapshots require, and taking a snapshot copies only their roots.
-type Table struct {
-	leases    leaseTree
-	held      int // number of leases that are held
-	cooling   int // number of leases that are in a lock delay
-	waiters   waitQueue
-	registers btree.Map[string, *Register]
-	ended     endedRing
-	requests  requestIndex
-	bytes     int64 // estimated size of the leases and registers; see size.go
-
-	demands  map[string]*demand // by lease name; see reserve.go
-	reserved int                // number of free slots that are reserved for waiters
-
-	clusterID string
-	leader    Lead  // the latest Lead command
-	leadEntry Entry // the entry that contained the latest Lead command
-	applied   Entry // the last applied entry
-	level     int   // see level.go; 0 stands for level 1
-
-	hash stateHash
-}
-
-// Apply applies command c of log entry e. The caller must apply entries in index order. A command
-// can fail only by being refused, which [Result.Err] reports.
-func (t *Table) Apply(e Entry, c Command) Result {
-	r := c.apply(t, e)
-	r.Entry = e
-	t.applied = e
-	t.raiseFeatureLevel(c)
 	return r
 }
 

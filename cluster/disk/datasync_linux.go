@@ -34,6 +34,7 @@ func (dataSyncFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 
 type dataSyncFile struct{ *os.File }
 
+// Sync returns when the disk has stored the written data. raft-wal calls it at the end of every append.
 func (f dataSyncFile) Sync() error {
 	raw, err := f.SyscallConn()
 	if err != nil {

@@ -46,38 +46,6 @@ func Guard(s *Stores, node Node) (*Guarded, error) {
 	return g, nil
 }
 
-// stableStore wraps the store of Raft's term and vote. A node that forgets its vote can help to
-// elect two leaders in one term, so hashicorp/raft panics when it cannot save a term. This store
-// stops the node instead, with a clear error.
-type stableStore struct {
-	raft.StableStore
-	disk    *Guarded
-	content string // what is saved through this store, for error messages
-}
-
-func (s *stableStore) GetUint64(key []byte) (uint64, error) {
-	n, err := readUint64(s.StableStore, string(key))
-	return n, s.stopOn(err)
-}
-
-func (s *stableStore) SetUint64(key []byte, value uint64) error {
-	return s.stopOn(s.disk.writes.do(func() error { return s.StableStore.SetUint64(key, value) }))
-}
-
-func (s *stableStore) Set(key, value []byte) error {
-	return s.stopOn(s.disk.writes.do(func() error { return s.StableStore.Set(key, value) }))
-}
-
-// stopOn does nothing if err is nil. Otherwise it stops the node and terminates the calling
-// goroutine, which belongs to Raft.
-func (s *stableStore) stopOn(err error) error {
-	if err != nil {
-		s.disk.node.Fail(fmt.Errorf("save %s: %w", s.content, err))
-		runtime.Goexit()
-	}
-	return nil
-}
-
 // logStore wraps the log and stops the node when a write fails. The content of the disk is
 // uncertain after a failed write. Also, a node that kept running could be elected, fail to write
 // and step down, again and again.
@@ -111,4 +79,36 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 
 func (s *logStore) fail(err error) {
 	s.disk.node.Fail(fmt.Errorf("write the log: %w", err))
+}
+
+// stableStore wraps the store of Raft's term and vote. A node that forgets its vote can help to
+// elect two leaders in one term, so hashicorp/raft panics when it cannot save a term. This store
+// stops the node instead, with a clear error.
+type stableStore struct {
+	raft.StableStore
+	disk    *Guarded
+	content string // what is saved through this store, for error messages
+}
+
+func (s *stableStore) GetUint64(key []byte) (uint64, error) {
+	n, err := readUint64(s.StableStore, string(key))
+	return n, s.stopOn(err)
+}
+
+func (s *stableStore) SetUint64(key []byte, value uint64) error {
+	return s.stopOn(s.disk.writes.do(func() error { return s.StableStore.SetUint64(key, value) }))
+}
+
+func (s *stableStore) Set(key, value []byte) error {
+	return s.stopOn(s.disk.writes.do(func() error { return s.StableStore.Set(key, value) }))
+}
+
+// stopOn does nothing if err is nil. Otherwise it stops the node and terminates the calling
+// goroutine, which belongs to Raft.
+func (s *stableStore) stopOn(err error) error {
+	if err != nil {
+		s.disk.node.Fail(fmt.Errorf("save %s: %w", s.content, err))
+		runtime.Goexit()
+	}
+	return nil
 }

@@ -14,6 +14,53 @@ import (
 	"leasehold/internal/oserr"
 )
 
+// Log is a raft.LogStore that keeps its entries in segment files.
+type Log struct {
+	raft.LogStore // the log of raft-wal
+
+	list   *list
+	close  func() error
+	failed atomic.Bool // true once a write has failed
+}
+
+// StoreLogs implements raft.LogStore. The entries are durable when it returns nil, because raft-wal
+// writes them to the tail, and then calls the Sync method of that file, which comes from Config.Files.
+//
+// If the log has no tail because a rotation failed, StoreLogs returns the cause of that failure.
+// raft-wal rotates in the background after the write that fills the tail, and only logs a failure.
+func (l *Log) StoreLogs(entries []*raft.Log) error {
+	return l.write(func() error {
+		err := l.LogStore.StoreLogs(entries)
+		if failure := l.list.failure(); errors.Is(err, wal.ErrSealed) && failure != nil {
+			return failure
+		}
+		return err
+	})
+}
+
+func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+
+// DeleteRange implements raft.LogStore.
+func (l *Log) DeleteRange(first, last uint64) error {
+	return l.write(func() error { return l.LogStore.DeleteRange(first, last) })
+}
+
+// write runs a write, unless an earlier write has failed. Raft continues for a short time after a
+// failure. Its next write would overwrite only a part of what the failed write has left, and the
+// next start would report the rest as damage.
+func (l *Log) write(write func() error) error {
+	if l.failed.Load() {
+		return errFailed
+	}
+	err := write()
+	if err != nil {
+		l.failed.Store(true)
+	}
+	return err
+}
+
+var errFailed = errors.New("write refused because an earlier write failed")
+
 // Config describes where and how a log is stored.
 type Config struct {
 	Dir    string // directory of the segment files; must exist
@@ -28,14 +75,6 @@ type Config struct {
 }
 
 var codec = new(wal.BinaryCodec).ID()
-
-// Log is a raft.LogStore that keeps its entries in segment files.
-type Log struct {
-	raft.LogStore
-	list   *list
-	close  func() error
-	failed atomic.Bool // true once a write has failed
-}
 
 // Open opens a log for writing, and creates the log if it does not exist. It first recovers from
 // any interrupted write or rotation. Every entry of the returned log is durable.
@@ -134,39 +173,3 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	}
 	return l.LogStore.GetLog(index, entry)
 }
-
-// StoreLogs implements raft.LogStore. If the log has no tail because a rotation failed, it returns
-// the cause of that failure. raft-wal rotates in the background after the write that fills the
-// tail, and only logs a failure.
-func (l *Log) StoreLogs(entries []*raft.Log) error {
-	return l.write(func() error {
-		err := l.LogStore.StoreLogs(entries)
-		if failure := l.list.failure(); errors.Is(err, wal.ErrSealed) && failure != nil {
-			return failure
-		}
-		return err
-	})
-}
-
-func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
-
-// DeleteRange implements raft.LogStore.
-func (l *Log) DeleteRange(first, last uint64) error {
-	return l.write(func() error { return l.LogStore.DeleteRange(first, last) })
-}
-
-// write runs a write, unless an earlier write has failed. Raft continues for a short time after a
-// failure. Its next write would overwrite only a part of what the failed write has left, and the
-// next start would report the rest as damage.
-func (l *Log) write(write func() error) error {
-	if l.failed.Load() {
-		return errFailed
-	}
-	err := write()
-	if err != nil {
-		l.failed.Store(true)
-	}
-	return err
-}
-
-var errFailed = errors.New("write refused because an earlier write failed")

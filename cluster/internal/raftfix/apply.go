@@ -8,6 +8,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// ApplyInTerm is raft.Raft.Apply for a command that must be appended in the given term or not at
+// all. The caller should check the term first: if the log store rejects the entry, this node steps
+// down, which causes an election.
+//
+// ApplyLog only queues the entry. Raft's main goroutine then assigns its index and term, and calls
+// logStore.StoreLogs in log.go. The future ends when the entry has been applied, or has failed.
+func (s *Shim) ApplyInTerm(term uint64, command []byte) raft.ApplyFuture {
+	const noTimeout = 0
+	entry := raft.Log{Data: command, Extensions: binary.BigEndian.AppendUint64(nil, term)}
+	return s.raft.Load().ApplyLog(entry, noTimeout)
+}
+
 // The library gives a command the term that is current when it takes the command from its queue.
 // That may be a later term than the caller intended, even if the caller has checked the term first:
 // the node may lose and regain leadership after the check, and another leader may have changed the
@@ -21,15 +33,6 @@ import (
 // term reaches neither the disk nor another node.
 
 var errOtherTerm = errors.New("a command was proposed in an earlier term")
-
-// ApplyInTerm is raft.Raft.Apply for a command that must be appended in the given term or not at
-// all. The caller should check the term first: if the log store rejects the entry, this node steps
-// down, which causes an election.
-func (s *Shim) ApplyInTerm(term uint64, command []byte) raft.ApplyFuture {
-	const noTimeout = 0
-	entry := raft.Log{Data: command, Extensions: binary.BigEndian.AppendUint64(nil, term)}
-	return s.raft.Load().ApplyLog(entry, noTimeout)
-}
 
 // checkProposedTerms refuses entries that ApplyInTerm proposed for another term. It clears the
 // Extensions of the entries that it accepts.

@@ -32,6 +32,90 @@ import (
 // with the same index and term. A later leader commits or replaces them, like any other entries of a
 // leader that has crashed.
 
+// Overlap returns a log that a leader flushes while it replicates. The given log must stop the node if
+// a write fails. It must not change the entries, because Raft is sending them.
+func (s *Shim) Overlap(log raft.LogStore) raft.LogStore { return overlappedLog{log, s} }
+
+type overlappedLog struct {
+	raft.LogStore
+	shim *Shim
+}
+
+// StoreLogs implements raft.LogStore.
+func (l overlappedLog) StoreLogs(entries []*raft.Log) error {
+	s := l.shim
+	if !s.mayOverlap(entries) {
+		if err := s.unflushed.awaitAll(); err != nil {
+			return err
+		}
+		return l.LogStore.StoreLogs(entries)
+	}
+	wasEmpty, err := s.unflushed.add(entries)
+	if wasEmpty {
+		s.tasks.Go(l.flush)
+	}
+	return err
+}
+
+// StoreLog implements raft.LogStore.
+func (l overlappedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+
+// flush is the background goroutine. Raft learns of a failed write only from its next call of StoreLogs,
+// and then steps down and fails its futures. A barrier causes that call, so that no client has to wait.
+func (l overlappedLog) flush() {
+	if err := l.shim.unflushed.writeTo(l.LogStore); err != nil {
+		const noTimeout = 0
+		l.shim.raft.Load().Barrier(noTimeout)
+	}
+}
+
+// GetLog implements raft.LogStore.
+func (l overlappedLog) GetLog(index uint64, entry *raft.Log) error {
+	if queued := l.shim.unflushed.find(index); queued != nil {
+		*entry = *queued
+		return nil
+	}
+	return l.LogStore.GetLog(index, entry)
+}
+
+// withhold implements rule 1 for a request that a follower has accepted.
+func (s *Shim) withhold(id raft.ServerID, request *raft.AppendEntriesRequest) error {
+	s.followers.update(id, request.Term, func(f *follower) { f.withheld = lastMatched(request) })
+	defer s.followers.update(id, request.Term, func(f *follower) { f.withheld = 0 })
+	return s.unflushed.await(lastMatched(request))
+}
+
+// repeatWithheld is called when a follower has acknowledged a heartbeat. While a confirmation is
+// withheld, the library sends that follower nothing but heartbeats, so the follower would seem to be down
+// during a slow flush (see [Shim.Confirmed]). The heartbeat therefore repeats the confirmation, as far as
+// the leader has flushed. Only the shim's record changes, and Raft learns nothing.
+func (s *Shim) repeatWithheld(id raft.ServerID, term uint64, sentAt time.Time) {
+	stored := s.StoredIndex()
+	s.followers.update(id, term, func(f *follower) {
+		if f.withheld > 0 {
+			f.confirm(min(f.withheld, stored), sentAt)
+		}
+	})
+}
+
+// mayOverlap implements rule 2.
+func (s *Shim) mayOverlap(entries []*raft.Log) bool {
+	isNotCommand := func(e *raft.Log) bool { return e.Type != raft.LogCommand }
+	if s.role().state != raft.Leader || slices.ContainsFunc(entries, isNotCommand) {
+		return false
+	}
+	isOtherVoter := func(v raft.Server) bool { return v.Suffrage == raft.Voter && v.ID != s.id }
+	return slices.ContainsFunc(s.servers(), isOtherVoter)
+}
+
+// finishFlush implements rule 3. After a failed write, Raft believes in entries that this node lacks,
+// so Raft's main goroutine ends here. The node is already stopping.
+func (s *Shim) finishFlush() {
+	if s.unflushed.awaitAll() != nil {
+		runtime.Goexit()
+	}
+}
+
 // flushQueue holds the entries that Raft regards as stored, but that are not on the disk yet.
 //
 //	empty ── add ──▶ flushing ── a write fails ──▶ failed
@@ -118,88 +202,4 @@ func (s *Shim) StoredIndex() uint64 {
 		return min(last, q.entries[0].Index-1)
 	}
 	return last
-}
-
-// Overlap returns a log that a leader flushes while it replicates. The given log must stop the node if
-// a write fails. It must not change the entries, because Raft is sending them.
-func (s *Shim) Overlap(log raft.LogStore) raft.LogStore { return overlappedLog{log, s} }
-
-type overlappedLog struct {
-	raft.LogStore
-	shim *Shim
-}
-
-// StoreLog implements raft.LogStore.
-func (l overlappedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
-
-// StoreLogs implements raft.LogStore.
-func (l overlappedLog) StoreLogs(entries []*raft.Log) error {
-	s := l.shim
-	if !s.mayOverlap(entries) {
-		if err := s.unflushed.awaitAll(); err != nil {
-			return err
-		}
-		return l.LogStore.StoreLogs(entries)
-	}
-	wasEmpty, err := s.unflushed.add(entries)
-	if wasEmpty {
-		s.tasks.Go(l.flush)
-	}
-	return err
-}
-
-// flush is the background goroutine. Raft learns of a failed write only from its next call of StoreLogs,
-// and then steps down and fails its futures. A barrier causes that call, so that no client has to wait.
-func (l overlappedLog) flush() {
-	if err := l.shim.unflushed.writeTo(l.LogStore); err != nil {
-		const noTimeout = 0
-		l.shim.raft.Load().Barrier(noTimeout)
-	}
-}
-
-// GetLog implements raft.LogStore.
-func (l overlappedLog) GetLog(index uint64, entry *raft.Log) error {
-	if queued := l.shim.unflushed.find(index); queued != nil {
-		*entry = *queued
-		return nil
-	}
-	return l.LogStore.GetLog(index, entry)
-}
-
-// withhold implements rule 1 for a request that a follower has accepted.
-func (s *Shim) withhold(id raft.ServerID, request *raft.AppendEntriesRequest) error {
-	s.followers.update(id, request.Term, func(f *follower) { f.withheld = lastMatched(request) })
-	defer s.followers.update(id, request.Term, func(f *follower) { f.withheld = 0 })
-	return s.unflushed.await(lastMatched(request))
-}
-
-// repeatWithheld is called when a follower has acknowledged a heartbeat. While a confirmation is
-// withheld, the library sends that follower nothing but heartbeats, so the follower would seem to be down
-// during a slow flush (see [Shim.Confirmed]). The heartbeat therefore repeats the confirmation, as far as
-// the leader has flushed. Only the shim's record changes, and Raft learns nothing.
-func (s *Shim) repeatWithheld(id raft.ServerID, term uint64, sentAt time.Time) {
-	stored := s.StoredIndex()
-	s.followers.update(id, term, func(f *follower) {
-		if f.withheld > 0 {
-			f.confirm(min(f.withheld, stored), sentAt)
-		}
-	})
-}
-
-// mayOverlap implements rule 2.
-func (s *Shim) mayOverlap(entries []*raft.Log) bool {
-	isNotCommand := func(e *raft.Log) bool { return e.Type != raft.LogCommand }
-	if s.role().state != raft.Leader || slices.ContainsFunc(entries, isNotCommand) {
-		return false
-	}
-	isOtherVoter := func(v raft.Server) bool { return v.Suffrage == raft.Voter && v.ID != s.id }
-	return slices.ContainsFunc(s.servers(), isOtherVoter)
-}
-
-// finishFlush implements rule 3. After a failed write, Raft believes in entries that this node lacks,
-// so Raft's main goroutine ends here. The node is already stopping.
-func (s *Shim) finishFlush() {
-	if s.unflushed.awaitAll() != nil {
-		runtime.Goexit()
-	}
 }
