@@ -106,6 +106,7 @@ func TestPages_MistakesAreFound(t *testing.T) {
 		"if l.State() == 7.5 {",
 		"func f() int { }",
 		"func f() { unused := 1 }",
+		"err := l.Release()",
 		"package p\nimport \"time\"",
 	} {
 		if err := c.check(wrong, pages["use/go-client.md"]); err == nil {
@@ -150,20 +151,17 @@ var newCompiler = sync.OnceValues(func() (*compiler, error) {
 func (c *compiler) check(code, assumed string) error {
 	code = strings.ReplaceAll(code, "\n…\n", "\n\n") // the ellipsis stands for omitted lines
 	if strings.HasPrefix(code, "package ") {
-		return c.types(false, code)
+		return c.types(code)
 	}
-	for _, frame := range []struct {
-		before, after string
-		fragment      bool // a fragment may leave a variable unused
-	}{{"", "", false}, {"func _() error {", "\nreturn nil }", true}} {
-		code := frame.before + code + frame.after
-		if file, err := parser.ParseFile(c.files, "block", "package p;"+code, 0); err == nil {
-			return c.types(frame.fragment, "package p\n"+assumed, "package p;"+imports(file)+code)
-		} else if frame.fragment {
-			return err
-		}
+	file, err := parser.ParseFile(c.files, "block", "package p;"+code, 0)
+	if err != nil { // the block consists of statements
+		code = "func _() error {" + code + "\nreturn nil }"
+		file, err = parser.ParseFile(c.files, "block", "package p;"+code, 0)
 	}
-	return nil
+	if err != nil {
+		return err
+	}
+	return c.types("package p\n"+assumed, "package p;"+imports(file)+code)
 }
 
 // imports returns import declarations for the packages that a block uses without importing them.
@@ -177,7 +175,7 @@ func imports(file *ast.File) (text string) {
 }
 
 // types type-checks texts as the files of one package, and returns the first error.
-func (c *compiler) types(fragment bool, texts ...string) (first error) {
+func (c *compiler) types(texts ...string) error {
 	var files []*ast.File
 	for _, text := range texts {
 		file, err := parser.ParseFile(c.files, "block", text, 0)
@@ -186,12 +184,7 @@ func (c *compiler) types(fragment bool, texts ...string) (first error) {
 		}
 		files = append(files, file)
 	}
-	config := types.Config{Importer: c.packages, Error: func(err error) {
-		// A soft error reports an unused variable or import.
-		if found := err.(types.Error); first == nil && !(fragment && found.Soft) {
-			first = found
-		}
-	}}
-	_, _ = config.Check("p", c.files, files, nil) // the returned error may be a soft error, so use first instead
-	return first
+	config := types.Config{Importer: c.packages}
+	_, err := config.Check("p", c.files, files, nil)
+	return err
 }
