@@ -13,8 +13,8 @@ import (
 // Leases is a set of leases that are needed together. [Client.AcquireAll] returns such a set, and a
 // program can also build its own.
 //
-// The loss of one lease interrupts the work under all of them, which matters to [Lease.Release]. For a
-// set that the program has built, this applies from the first call of Context or Release.
+// If one lease is lost, [Lease.Release] leaves every grant of the set that has a lock delay to expire. For
+// a set that the program has built, this applies from the first call of Context or Release.
 type Leases []*Lease
 
 // AcquireAll acquires either all the named leases or none. The result is in the order of names. The

@@ -302,7 +302,7 @@ const (
 // and returns the same result. Releasing a nil Lease does nothing.
 //
 // The exception is a grant with a lock delay, which a release would skip. Such a grant is left to expire
-// if a loss has interrupted its work: the loss of this lease, or of another lease in the same [Leases].
+// if this lease, or another lease in the same [Leases], was lost during the work.
 func (l *Lease) Release() error {
 	if l == nil {
 		return nil
