@@ -13,7 +13,10 @@
 // Small requests pass no gate for the processor, but give way to urgent work at a [Yielder].
 //
 // No gate limits the cost of receiving requests, so the retries of a large fleet can starve an election.
-// [Elections] detects a failing election, and all [Clients] then give way to Raft, even the holders.
+// The load continues after the holders have lost their leases, because they acquire again, and even a
+// refused request costs processor time. [Elections] detects a failing election, and all [Clients] then
+// give way to Raft, even the holders. Requests then enter Go's scheduler one at a time, so a vote or a
+// heartbeat waits behind only a few of them. This priority adds no capacity.
 package overload
 
 import (
