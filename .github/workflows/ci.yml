@@ -103,7 +103,7 @@ jobs:
         run: docker compose logs
       - run: docker compose down -v
 
-  # This job runs only if the repository has the variable PUBLISH_PLAYGROUND; see docs/labs/instructors.md.
+  # This job runs only if the repository has the variable PUBLISH_PLAYGROUND; see "Releases" in CONTRIBUTING.md.
   playground:
     if: github.ref == 'refs/heads/main' && vars.PUBLISH_PLAYGROUND == 'true'
     needs: test
