@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// crashRemains lists several causes, because the check cannot tell which of them has broken the store.
-const crashRemains = "The crash has probably left something on the disk that the store does not expect. " +
-	"If you load every file of the directory, skip leftover temporary files, such as the .unfinished-* files of an older skeleton's Disk. " +
-	"If you append to a log, cut off an incomplete last record at startup. " +
-	"Otherwise a file may be half written, or the crash came between two saves that depend on each other. " +
+const halfWritten = "The crash has probably left a file half written, or has come between two saves that depend on each other. " +
 	"Replace a value in one step: write to a temporary file and then rename it, as the skeleton's Disk does."
+
+// crashRemains follows halfWritten if the store fails after a crash, because the check cannot see the cause.
+const crashRemains = "If you already do that, check whether the store loads leftover temporary files, such as the .unfinished-* files of an older skeleton's Disk. " +
+	"If you append to a log, cut off an incomplete last record at startup."
 
 func crash(t *trial) {
 	// This part comes first, while the directory has only a few files to watch.
@@ -86,7 +86,7 @@ func checkRecovery(t *trial, f *file, interrupted write) {
 		t.fail(ruleDurable, "The store has lost a write that it had acknowledged.",
 			"Either the store responds before the value is on the disk, or it appends to a log that an earlier crash has left with an incomplete record.")
 	default:
-		t.fail(ruleDurable, "The file is neither in its old state nor in its new state.", crashRemains)
+		t.fail(ruleDurable, "The file is neither in its old state nor in its new state.", halfWritten)
 	}
 }
 

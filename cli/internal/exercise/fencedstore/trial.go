@@ -62,7 +62,7 @@ func (t *trial) stop(err error) {
 // fail ends the trial because the store has broken a rule. See [exercise.Failure] for the two texts.
 func (t *trial) fail(rule int, explanation, hint string) {
 	if rule == ruleInterface && t.crashed {
-		rule, hint = ruleDurable, hint+" "+crashRemains
+		rule, hint = ruleDurable, hint+" "+halfWritten+" "+crashRemains
 	}
 	t.store.Kill() // this also waits until all its output has been read
 	t.stop(&exercise.Failure{Story: t.story, Rule: rule, Explanation: explanation, Hint: strings.TrimSpace(hint), Output: t.store.Output(12)})

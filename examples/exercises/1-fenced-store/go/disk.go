@@ -10,9 +10,6 @@ import (
 	"strings"
 )
 
-// unfinishedPrefix begins the name of each temporary file of Save.
-const unfinishedPrefix = ".unfinished-"
-
 // Disk keeps files in a directory. You do not need to change it.
 type Disk struct{ dir string }
 
@@ -31,7 +28,7 @@ func (d Disk) Load(file string) ([]byte, error) {
 func (d Disk) Save(file string, content []byte) error {
 	pausePoint("before it saves " + file)
 	defer pausePoint("after it has saved " + file)
-	f, err := os.CreateTemp(d.dir, unfinishedPrefix)
+	f, err := os.CreateTemp(d.dir, ".unfinished-")
 	if err != nil {
 		return err
 	}
@@ -54,7 +51,7 @@ func (d Disk) Save(file string, content []byte) error {
 // main calls it before NewStore, when no Save can be running.
 func (d Disk) removeUnfinished() error {
 	return fs.WalkDir(os.DirFS(d.dir), ".", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !strings.HasPrefix(entry.Name(), unfinishedPrefix) {
+		if err != nil || entry.IsDir() || !strings.HasPrefix(entry.Name(), ".unfinished-") {
 			return err
 		}
 		return os.Remove(filepath.Join(d.dir, path))

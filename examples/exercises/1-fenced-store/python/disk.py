@@ -11,8 +11,6 @@ import threading
 from pathlib import Path
 from types import FrameType
 
-UNFINISHED_PREFIX = ".unfinished-"  # begins the name of each temporary file of save
-
 
 class Disk:
     def __init__(self, directory: str) -> None:
@@ -39,7 +37,7 @@ class Disk:
         While save runs, the directory also contains a temporary file whose name begins with ".unfinished-".
         """
         pause_point(f"before it saves {file}")
-        descriptor, unfinished = tempfile.mkstemp(prefix=UNFINISHED_PREFIX, dir=self.directory)
+        descriptor, unfinished = tempfile.mkstemp(prefix=".unfinished-", dir=self.directory)
         try:
             with open(descriptor, "wb") as f:
                 f.write(content)
@@ -62,7 +60,7 @@ class Disk:
 
         main calls it before it creates the Store, when no save can be running.
         """
-        for path in self.directory.rglob(UNFINISHED_PREFIX + "*"):
+        for path in self.directory.rglob(".unfinished-*"):
             if path.is_file():
                 path.unlink()
 
