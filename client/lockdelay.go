@@ -11,8 +11,9 @@ import (
 	"leasehold/internal/interruption"
 )
 
-// A release says that the work has ended in order, so the server starts no lock delay. Interrupted work
-// may still have calls in flight. Its grant is therefore left to expire if it has a lock delay.
+// A release says that the work has ended in order, so the server starts no lock delay. Work counts as
+// interrupted only after a loss or a crash, and not after a cancellation. Such work may still have calls
+// in flight. Its grant is therefore left to expire if it has a lock delay.
 //
 // A lease has one [interruption.Record] of its own, and shares one with each set to which it belongs.
 // A loss sets all of them. The races:

@@ -36,7 +36,7 @@ const (
 	// followUp is a request with which a client learns the outcome of earlier work, or keeps its
 	// position as a waiter. It is served during a flood of new work, but cannot fill the queue either.
 	followUp
-	// essential is never refused: a holder's renewal or release, a revoke, or a command of the leader.
+	// essential is always admitted: a holder's renewal or release, a revoke, or a command of the leader.
 	essential
 )
 

@@ -41,7 +41,7 @@
 //	                        receives it too.
 //
 //	INT, QUIT or TERM in    The grace period ends immediately. If the command had exited with 0,
-//	the grace period        exec ends by that signal, because the job was interrupted. On macOS,
+//	the grace period        exec ends by that signal, because the job is unfinished. On macOS,
 //	                        Control-C reaches the remaining processes but does not end the period.
 //
 //	HUP during the wait     Exec ends. Elect ignores the signal if it has no terminal, so that
