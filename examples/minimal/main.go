@@ -5,8 +5,8 @@
 //	                       ▲                           │ results
 //	                       └── Expire ── Keeper ◀── observe
 //
-// The file has three parts: starting Raft, leading, and serving clients. README.md shows how to run
-// three nodes, and lists what the real server adds.
+// The file has three parts: starting and calling Raft, leading, and serving clients. README.md shows
+// how to run three nodes, and lists what the real server adds.
 package main
 
 import (
@@ -34,7 +34,7 @@ import (
 	"leasehold/lease"
 )
 
-// Part 1: starting Raft.
+// Part 1: starting and calling Raft.
 
 // config holds the flags.
 type config struct {

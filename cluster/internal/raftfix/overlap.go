@@ -41,7 +41,8 @@ type overlappedLog struct {
 	shim *Shim
 }
 
-// StoreLogs implements raft.LogStore.
+// StoreLogs implements raft.LogStore. It only queues a leader's commands, and flush passes them to the
+// next layer. On a follower, and in the cases of rule 2, it writes the entries before it returns.
 func (l overlappedLog) StoreLogs(entries []*raft.Log) error {
 	s := l.shim
 	if !s.mayOverlap(entries) {
@@ -78,7 +79,7 @@ func (l overlappedLog) GetLog(index uint64, entry *raft.Log) error {
 	return l.LogStore.GetLog(index, entry)
 }
 
-// withhold implements rule 1 for a request that a follower has accepted.
+// withhold implements rule 1. send.go calls it for each request that a follower has accepted.
 func (s *Shim) withhold(id raft.ServerID, request *raft.AppendEntriesRequest) error {
 	s.followers.update(id, request.Term, func(f *follower) { f.withheld = lastMatched(request) })
 	defer s.followers.update(id, request.Term, func(f *follower) { f.withheld = 0 })
