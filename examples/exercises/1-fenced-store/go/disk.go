@@ -47,12 +47,12 @@ func (d Disk) Save(file string, content []byte) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// removeUnfinished deletes the temporary files that a crash during Save has left, also in subdirectories.
-// main calls it before NewStore, when no Save can be running.
-func (d Disk) removeUnfinished() error {
+// discardUnfinishedSaves deletes the temporary files that a crash during Save has left, also in
+// subdirectories. main calls it before NewStore, when no Save can be running.
+func (d Disk) discardUnfinishedSaves() error {
 	return fs.WalkDir(os.DirFS(d.dir), ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || !strings.HasPrefix(entry.Name(), ".unfinished-") {
-			return err
+			return nil // an unreadable directory, such as lost+found, is skipped too
 		}
 		return os.Remove(filepath.Join(d.dir, path))
 	})

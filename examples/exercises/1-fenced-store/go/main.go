@@ -31,7 +31,7 @@ func main() {
 		log.Fatal(err)
 	}
 	disk := Disk{dir}
-	if err := disk.removeUnfinished(); err != nil {
+	if err := disk.discardUnfinishedSaves(); err != nil {
 		log.Fatal(err)
 	}
 	store := NewStore(disk)
