@@ -33,6 +33,16 @@ const dashesMissing = "expected one NAME, followed by -- and the command"
 // completionFlag is the last argument when the shell requests completions.
 const completionFlag = "--generate-bash-completion"
 
+// commandWord returns the word of args that names the top-level command, or "" if there is none.
+func commandWord(args []string) string {
+	for i, word := range args {
+		if i > 0 && !isFlag(word) {
+			return word
+		}
+	}
+	return ""
+}
+
 // interspersed puts the flags of the command in args before its arguments.
 func interspersed(app *urfave.App, args []string) ([]string, error) {
 	if len(args) == 0 {

@@ -11,6 +11,7 @@
 // Commands print with plain.Fprintf, or as a table or JSON (print.go), and all of their output passes
 // through a plain.Writer. Text from a file or a server therefore cannot control the terminal or forge
 // a line. The command that exec and elect run writes to the process's streams directly.
+// output_queue.go keeps a stalled reader from blocking a node, exec or elect.
 //
 // The serve command has four files: serve.go has its flags, serve_run.go starts and stops the
 // node, serve_process.go handles logging, memory limits and systemd, and serve_control.go checks

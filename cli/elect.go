@@ -129,7 +129,7 @@ func (p *program) observe(c *urfave.Context, f *runFlags) error {
 			plain.Fprintf(p.stderr, "leasehold: %s; retrying\n", printable(err.Error()))
 			continue
 		}
-		if err := p.printHolding(f, seen); oserr.Is(err, syscall.EPIPE) {
+		if err := p.printUnlessStopped(c.Context, f, seen); oserr.Is(err, syscall.EPIPE) {
 			return nil // the reader has gone, as head does
 		} else if err != nil {
 			return err
@@ -152,6 +152,23 @@ type holding struct {
 	ClusterID string `json:"cluster_id"`
 	Index     uint64 `json:"index"`
 	Shared    bool   `json:"shared,omitempty"` // slots of the lease are in use
+}
+
+// printUnlessStopped is like printHolding, but a signal ends its wait for a stalled reader.
+func (p *program) printUnlessStopped(ctx context.Context, f *runFlags, h client.Holding) error {
+	var err error
+	printed := make(chan struct{})
+	go func() {
+		defer close(printed)
+		err = p.printHolding(f, h)
+	}()
+	awaitOutput(ctx, printed)
+	select {
+	case <-printed:
+		return err
+	default:
+		return &stoppedError{context.Cause(ctx)}
+	}
 }
 
 func (p *program) printHolding(f *runFlags, h client.Holding) error {

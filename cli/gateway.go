@@ -52,7 +52,7 @@ func (p *program) gateway(c *urfave.Context, a *access) error {
 	if err != nil {
 		return fmt.Errorf("%w; choose another address with --bind", err)
 	}
-	log := newNodeLog(p.stderr)
+	log := newLogQueue(p.stderr)
 	defer log.close()
 	cfg.Logger = newLogger(hclog.LoggerOptions{Name: "gateway", Output: log})
 	isLocal := isLoopback(l.Addr().String())

@@ -39,7 +39,8 @@ The write carries the fencing token and the lease name, so the register rejects 
 grant has expired. With --unfenced, the register accepts every write.
 
 Writes can be printed out of order: a holder that is paused just after it sends a write prints
-that write only when it resumes. The log index on each line gives the true order.
+that write only when it resumes. The log index on each line gives the true order. While its
+output is blocked, hold keeps the lease, even after --for has passed.
 
 With --json, each line is one object. "at" is the wall-clock time, as in the cluster's
 events, and "clock_ms" can be compared between processes on one machine. "leasehold

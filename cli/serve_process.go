@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"math"
 	"net"
 	"runtime"
@@ -21,69 +19,8 @@ import (
 	"leasehold/internal/plain"
 )
 
-// This file adapts the process of a node to its environment: the reader of its log, the available
+// This file adapts the process of a node to its environment: the format of its log, the available
 // memory, and systemd.
-
-// logLines is the number of log lines that are buffered for a slow reader. Further lines are
-// dropped.
-const logLines = 1000
-
-// nodeLog writes a node's log from a separate goroutine, so that the node never waits for the
-// reader. A pipe is full after 64 KB, and a write then blocks until somebody reads. Write errors
-// are ignored, so the node also keeps running if the reader exits.
-type nodeLog struct {
-	lines   chan []byte
-	missing int // lines dropped since the last notice; the logger serializes calls to Write
-	ending  chan struct{}
-	ended   chan struct{}
-}
-
-func newNodeLog(to io.Writer) *nodeLog {
-	l := &nodeLog{lines: make(chan []byte, logLines), ending: make(chan struct{}), ended: make(chan struct{})}
-	go func() {
-		defer close(l.ended)
-		for {
-			select {
-			case line := <-l.lines:
-				_, _ = to.Write(line)
-			case <-l.ending:
-				if len(l.lines) == 0 {
-					return
-				}
-			}
-		}
-	}()
-	return l
-}
-
-// Write buffers or drops a line. It never blocks.
-func (l *nodeLog) Write(line []byte) (int, error) {
-	if l.missing > 0 && l.offer(fmt.Appendf(nil, "%d log lines were dropped here, because the log was not read fast enough\n", l.missing)) {
-		l.missing = 0
-	}
-	if !l.offer(bytes.Clone(line)) {
-		l.missing++
-	}
-	return len(line), nil
-}
-
-func (l *nodeLog) offer(line []byte) bool {
-	select {
-	case l.lines <- line:
-		return true
-	default:
-		return false
-	}
-}
-
-// close waits up to a second for the buffered lines to be written. Later lines are dropped.
-func (l *nodeLog) close() {
-	close(l.ending)
-	select {
-	case <-l.ended:
-	case <-time.After(time.Second):
-	}
-}
 
 // quotingLogger escapes backslashes in the values of all fields. hclog escapes quotes but not
 // backslashes, so a user's text could otherwise swallow the fields after it, or forge new ones. It

@@ -156,36 +156,6 @@ func TestServe_NotifiesSystemdBeforeThereIsALeader(t *testing.T) {
 	}
 }
 
-func TestNodeLog_SlowReader_DropsLinesAndReportsIt(t *testing.T) {
-	var read output
-	begun, resume := make(chan bool), make(chan bool)
-	log := newNodeLog(writerFunc(func(line []byte) (int, error) {
-		if strings.HasPrefix(string(line), "first") {
-			close(begun)
-			<-resume
-		}
-		return read.Write(line)
-	}))
-	fmt.Fprintln(log, "first")
-	<-begun
-	for i := range logLines + 7 {
-		fmt.Fprintln(log, "line", i)
-	}
-	close(resume)
-	for late := time.After(testTimeout); !strings.Contains(read.String(), fmt.Sprintln("line", logLines-1)); {
-		select {
-		case <-late:
-			t.Fatalf("timed out waiting for the buffered lines; the log is %q", read.String())
-		case <-time.After(time.Millisecond):
-		}
-	}
-	fmt.Fprintln(log, "last")
-	log.close()
-	if text := read.String(); !strings.HasSuffix(text, "7 log lines were dropped here, because the log was not read fast enough\nlast\n") {
-		t.Errorf("the log ends with %q, want a note about 7 dropped lines and then the last line", text[max(0, len(text)-200):])
-	}
-}
-
 func TestGCPercent_FallsAsConnectionsGrow(t *testing.T) {
 	for goroutines, want := range map[int]int{1: 400, 2500: 400, 5000: 200, 10_000: 100, 13_000: 50, 100_000: 50} {
 		if got := gcPercent(goroutines); got != want {
