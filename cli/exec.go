@@ -60,6 +60,11 @@ const supervisionHelp = `COMMAND runs as it would without leasehold, with LEASEH
 LEASEHOLD_HOLDER and LEASEHOLD_CLUSTER_ID added to its environment. A script without a #! line
 is run by /bin/sh.
 
+A few details differ from a shell. An ignored HUP or INT stays ignored, but other signals that
+the caller ignores or blocks can be reset. For example, a closed pipe ends COMMAND even under
+systemd, which ignores PIPE. A closed standard stream becomes /dev/null. No directory is
+searched if PATH is empty or unset, and "link/.." in PATH does not follow the symbolic link.
+
 A signal that is sent only to leasehold is forwarded to COMMAND, and a second such SIGTERM or
 SIGINT kills all of COMMAND's processes. A signal from the terminal, such as Ctrl-C, reaches
 COMMAND directly and is not sent again. If a signal ends the wait for the lease just as the

@@ -228,6 +228,25 @@ func TestExec_RunsAScriptWithoutShebang(t *testing.T) {
 	}
 }
 
+func TestExec_SearchesRelativeDirectoriesInPath(t *testing.T) {
+	t.Parallel()
+	s := startSingleNode(t)
+	const script = `cd "$1" && mkdir bin && printf "$3" >bin/job && chmod +x bin/job && cp bin/job . &&
+		PATH=$2:$PATH exec "$0" exec a -- job`
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entry := range []string{"./bin", "bin", ".", ""} {
+		for _, job := range []string{`#!/bin/sh\nexit 7`, "exit 7"} {
+			p := launchCommand(t, asLeasehold(s.address), "sh", "-c", script, self, t.TempDir(), entry, job)
+			if code := p.code(t); code != 7 {
+				t.Errorf("job %q with %q in PATH: exit code %d, want 7", job, entry, code)
+			}
+		}
+	}
+}
+
 func TestExec_DoesNotEscapeTheCommandsOutput(t *testing.T) {
 	t.Parallel()
 	p := launch(t, startSingleNode(t).address, "exec", "a", "--", "sh", "-c", `printf %s "$0"; printf %s "$0" >&2`, hostile)

@@ -56,9 +56,10 @@ type StartError struct {
 func (e *StartError) Error() string { return e.Err.Error() }
 func (e *StartError) Unwrap() error { return e.Err }
 
-// CheckCommand returns a *StartError if name is not an executable command.
+// CheckCommand returns a *StartError if name is not an executable command. Like a shell, it also
+// searches the relative directories in PATH.
 func CheckCommand(name string) error {
-	if _, err := exec.LookPath(name); err != nil {
+	if _, err := exec.LookPath(name); err != nil && !errors.Is(err, exec.ErrDot) {
 		return startError(name, err)
 	}
 	return nil
