@@ -80,10 +80,10 @@ early enough to be gone before the lease expires. If leasehold itself is paused 
 helper process kills COMMAND's processes. A revoked lease, however, can go to the next holder
 while COMMAND is still running. Use --lock-delay to make the next holder wait.
 
-With --lock-delay, the grant is left to expire after a loss, a crash of COMMAND or the death
-of a helper process. The next holder then waits for the rest of the TTL and for the delay.
-COMMAND has crashed if a signal other than HUP, INT, TERM or PIPE has ended it, or if it exits
-with a shell's code for such a signal (128+n).
+With --lock-delay, the grant is left to expire after a loss, a crash of COMMAND, the kill that
+a second signal causes, or the death of a helper process. The next holder then waits for the
+rest of the TTL and for the delay. COMMAND has crashed if a signal other than HUP, INT, TERM or
+PIPE has ended it, or if it exits with a shell's code for such a signal (128+n).
 
 On Linux, "COMMAND's processes" means COMMAND and all its descendants, including daemons. On
 macOS, it means the process group of COMMAND and most other descendants, and elsewhere only that

@@ -48,6 +48,14 @@ func TestLockDelay_FollowsOnlyAnInterruptedCommand(t *testing.T) {
 	const inGrace = `gone() { while [ -e /proc/$1 ]; do sleep 0.01; done; }
 		(gone $$; gone $(sh -c 'sleep 0.05 & echo $!'); ` + runs + `) & exit 3`
 	killGuard := func(t *testing.T, p *process) { signalAll(syscall.SIGKILL, p.guard(t)) }
+	// The first signal ends a script, but not the worker that the script has started.
+	const slowWorker = "(trap '' TERM INT; " + runs + "); exit 3"
+	stopTwice := func(t *testing.T, p *process) {
+		script := onlyChild(t, p.guard(t))
+		p.signal(t, syscall.SIGTERM)
+		s.until(t, "the script ends", func() bool { return !alive(script) })
+		p.signal(t, syscall.SIGINT) // another SIGTERM so soon would count as the same request
+	}
 	for i, tt := range []struct {
 		name, flags, script string
 		event               func(*testing.T, *process) // happens when the script has printed a line
@@ -68,6 +76,7 @@ func TestLockDelay_FollowsOnlyAnInterruptedCommand(t *testing.T) {
 		{name: "KILL", script: "kill -KILL $$", code: 137, reason: "signal 9 (killed)"},
 		{name: "SEGV", script: "kill -SEGV $$", code: 139, reason: "signal 11"},
 		{name: "code for ABRT", script: "exit 134", code: 134, reason: "code for signal 6"},
+		{name: "second signal", flags: "--grace 1m", script: slowWorker, event: stopTwice, code: 143, reason: "second signal"},
 		{name: "killed guard", script: runs, event: killGuard, code: 137, reason: "helper process"},
 		{name: "killed guard in grace", flags: "--grace 1m", script: inGrace, event: killGuard, code: 3, reason: "helper process"},
 		{name: "killed monitor", script: runs, code: 137, reason: "helper process", event: func(t *testing.T, p *process) { signalAll(syscall.SIGKILL, p.monitor(t)) }},

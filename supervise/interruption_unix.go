@@ -18,12 +18,14 @@ func (j *job) whyInterrupted() string {
 		return "the lease is lost"
 	case !j.finished && !j.killOrdered:
 		return "a helper process has died"
-	case !isCrash(command):
-		return ""
-	case command.Signal != 0:
+	case isCrash(command) && command.Signal != 0:
 		return fmt.Sprintf("signal %d (%v) has ended the command", command.Signal, command.Signal)
+	case isCrash(command):
+		return fmt.Sprintf("the command has exited with %d, a shell's code for signal %d", command.Code, command.Code-ExitSignal)
+	case !j.finished && j.forced: // the command was a script, for example, which the first signal has ended
+		return "a second signal has ended the job"
 	}
-	return fmt.Sprintf("the command has exited with %d, a shell's code for signal %d", command.Code, command.Code-ExitSignal)
+	return ""
 }
 
 // isCrash reports whether a signal has ended a command, other than those that usually stop a program.

@@ -58,6 +58,7 @@ type job struct {
 	lostInGrace bool           // the command had exited before lost was set
 	killAt      time.Time      // when KILL is due, zero until TERM is sent
 	killOrdered bool           // exec has ordered the guard to kill the job
+	forced      bool           // a second INT or TERM has caused such an order
 	killed      time.Time      // when the guard began to kill, as far as is known
 }
 
@@ -244,6 +245,7 @@ func (j *job) forward(sig syscall.Signal) {
 		case sig == j.stop && now.Sub(j.stopTime) < repeatWindow:
 			return
 		default:
+			j.forced = true
 			j.kill()
 			return
 		}

@@ -24,8 +24,8 @@ func Run(l *client.Lease, signals *Signals, command []string) (Result, error) {
 // An error means that the command was not started, which is always the case on systems other than
 // Unix.
 //
-// After a loss, a crash of the command or the death of a helper process, [client.Lease.Release] leaves a
-// grant with a lock delay to expire.
+// After a loss, a crash of the command, the kill that a second signal causes, or the death of a helper
+// process, [client.Lease.Release] leaves a grant with a lock delay to expire.
 func RunWithGrace(l *client.Lease, signals *Signals, command []string, grace time.Duration) (Result, error) {
 	return run(l, signals, command, grace)
 }
