@@ -16,7 +16,7 @@ import (
 //
 // Equal lines form a series, of which the log shows the beginning, each new error, and an occasional
 // reminder. A series ends with a pause or with an event, so the next failure is logged in full. An event
-// is a line that leasehold itself logs at the level info, such as an admin call or a change of leader.
+// is a line that leasehold itself logs at the level info, such as a revoke or a change of leader.
 // Events are never omitted, so code that retries must log its failures as warnings.
 
 const (
@@ -49,6 +49,8 @@ type limitingLogger struct {
 func (l limitingLogger) Log(level hclog.Level, message string, args ...any) {
 	isEvent := level == hclog.Info && !l.isRaft
 	switch {
+	case isEvent && isBackupOrFailedCall(message, args):
+		l.Logger.Log(level, message, args...)
 	case isEvent || l.GetLevel() <= hclog.Debug:
 		l.repeats.endAll()
 		l.Logger.Log(level, message, args...)
@@ -59,6 +61,12 @@ func (l limitingLogger) Log(level hclog.Level, message string, args ...any) {
 			l.Logger.Log(level, message, slices.Concat(args, notice)...)
 		}
 	}
+}
+
+// isBackupOrFailedCall recognizes these admin calls in the lines of package httpapi. A client may repeat
+// them throughout a failure, so they end no series, although they are shown like other events.
+func isBackupOrFailedCall(message string, args []any) bool {
+	return message == "admin" && (slices.Contains(args, "GET /v1/snapshot") || slices.Contains(args, "error"))
 }
 
 // numberWord matches a word that begins with a digit, such as "15ms", but not "n2".

@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +14,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"leasehold/cluster"
+	"leasehold/httpapi"
+	"leasehold/lease"
 )
 
 func loggerAt(level hclog.Level) (hclog.Logger, *strings.Builder) {
@@ -107,6 +113,77 @@ func TestRepeats_EventsAndTheLevelDebug_OmitNothing(t *testing.T) {
 	expectInLog(t, log, "admin", 100)
 	expectInLog(t, log, "failed", 100)
 	expectInLog(t, log, "omitted", 0)
+}
+
+// adminBackend ends every backup and every revoke with err.
+type adminBackend struct {
+	httpapi.Backend
+	err error
+}
+
+func (adminBackend) ID() string               { return "n1" }
+func (adminBackend) Status() cluster.Status   { return cluster.Status{} }
+func (adminBackend) Members() cluster.Members { return cluster.Members{} }
+func (adminBackend) Applied() lease.Entry     { return lease.Entry{} }
+
+func (b adminBackend) Backup(context.Context, cluster.Consistency) (*lease.Snapshot, error) {
+	return new(lease.Table).Snapshot(), b.err
+}
+
+func (b adminBackend) Revoke(context.Context, lease.Revoke) (cluster.Outcome, error) {
+	return cluster.Outcome{}, b.err
+}
+
+func TestRepeats_RepeatedAdminCall_KeepsTheLimit(t *testing.T) {
+	const attempts = 100
+	type call struct{ method, path, body, from string }
+	backup := call{"GET", "/v1/snapshot", "", "192.0.2.1"}
+	revoke := call{"POST", "/v1/revoke", `{"name":"job-1","token":7,"reason":"stuck"}`, "192.0.2.1"}
+	otherLease := call{"POST", "/v1/revoke", `{"name":"job-2","token":7,"reason":"stuck"}`, "192.0.2.1"}
+	otherCaller := call{"POST", "/v1/revoke", revoke.body, "192.0.2.2"}
+	setLevel := call{"POST", "/v1/log-level", `{"level":"info","for_ms":1000}`, "192.0.2.1"}
+	noQuorum := &cluster.Unavailable{Reason: cluster.NoQuorum, Detail: "no quorum"}
+
+	for name, tc := range map[string]struct {
+		calls                 []call
+		err                   error
+		infos, warnings, raft int // expected numbers of admin lines by level, and of Raft's lines
+	}{
+		"backup without a quorum":    {calls: []call{backup}, err: noQuorum, warnings: repeatsShown, raft: repeatsShown},
+		"revokes without a quorum":   {calls: []call{revoke, otherLease, otherCaller}, err: noQuorum, warnings: 3 * repeatsShown, raft: repeatsShown},
+		"unknown outcome":            {calls: []call{revoke}, err: &cluster.Unknown{Cause: noQuorum}, infos: attempts, raft: repeatsShown},
+		"refusal":                    {calls: []call{revoke}, err: lease.ErrLost, infos: attempts, raft: repeatsShown},
+		"successful backup":          {calls: []call{backup}, infos: attempts, raft: repeatsShown},
+		"a change is still an event": {calls: []call{setLevel}, infos: attempts, raft: attempts},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				logger, log := loggerAt(hclog.Info)
+				cfg := httpapi.DefaultConfig()
+				cfg.Backend, cfg.Logger = adminBackend{err: tc.err}, logger.Named("http")
+				api, err := httpapi.New(cfg)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer api.Close()
+				for attempt := range attempts {
+					logger.Named("raft").Warn("election timeout reached")
+					for _, c := range tc.calls {
+						r := httptest.NewRequest(c.method, c.path, strings.NewReader(c.body))
+						r.RemoteAddr = fmt.Sprintf("%s:%d", c.from, 40000+attempt)
+						api.ServeHTTP(httptest.NewRecorder(), r)
+					}
+					time.Sleep(time.Second)
+				}
+				expectInLog(t, log, "[INFO]  n1.http: admin", tc.infos)
+				expectInLog(t, log, "[WARN]  n1.http: admin", tc.warnings)
+				expectInLog(t, log, "election timeout reached", tc.raft)
+				if tc.err != nil {
+					expectInLog(t, log, tc.err.Error(), tc.infos+tc.warnings)
+				}
+			})
+		})
+	}
 }
 
 func TestRepeats_DiscardedLines_DoNotCount(t *testing.T) {

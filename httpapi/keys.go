@@ -84,7 +84,8 @@ func (c *call) keyRemoved(err error) bool {
 }
 
 // logAdmin writes one log line for each admin call, so that operators can find out later who did
-// what. It skips redirected calls, because the leader logs them.
+// what. It skips redirected calls, because the leader logs them. A call that found the node unavailable
+// has had no effect, and clients retry it. It is a warning, so that the log can omit the repeats.
 func (s *Server) logAdmin(c *call, resp response, err error) {
 	if as[*cluster.NotLeader](err) {
 		return
@@ -107,9 +108,12 @@ func (s *Server) logAdmin(c *call, resp response, err error) {
 	case resp.at != position{}:
 		line = append(line, "index", resp.at.index)
 	}
-	if c.routine {
+	switch {
+	case c.routine:
 		s.log.Debug("admin", line...)
-		return
+	case as[*cluster.Unavailable](err) && !as[*cluster.Unknown](err):
+		s.log.Warn("admin", line...)
+	default:
+		s.log.Info("admin", line...)
 	}
-	s.log.Info("admin", line...)
 }
