@@ -1,13 +1,13 @@
 """The asyncio interface. Each method runs a coroutine on the background thread and awaits it."""
 
 import asyncio
-import time
 from collections.abc import AsyncIterable, Awaitable, Callable, Coroutine, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import Any, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
 from . import config, watch
+from .clock import real_time
 from .config import FOREVER, AcquireOptions, Duration
 from .decorator import decorate
 from .engine import Call, Engine, Feed, Producer
@@ -32,12 +32,12 @@ class AsyncLease(BaseLease):
 
     async def wait_lost(self, timeout: Duration | None = None) -> bool:
         """Sleep until the lease is lost or released, and return True. Return False after the timeout."""
-        until = time.monotonic() + self._time_limit(timeout)
+        until = real_time() + self._time_limit(timeout)
         ended = asyncio.Event()
         with self._grant.listening(partial(post, asyncio.get_running_loop(), ended.set)):
             while True:
-                await receive_async(ended, min(until - time.monotonic(), self._grant.next_look()))
-                if self._grant.ended() or time.monotonic() >= until:
+                await receive_async(ended, min(until - real_time(), self._grant.next_look()))
+                if self._grant.ended() or real_time() >= until:
                     break
         return self._grant.ended() is not None
 

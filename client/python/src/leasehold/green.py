@@ -9,10 +9,10 @@ import math
 import os
 import selectors
 import sys
-import time
 from _queue import Empty, SimpleQueue  # is never patched; a patched queue cannot connect two native threads
 from typing import Any, TypeVar, cast
 
+from .clock import real_time
 from .errors import LeaseholdError
 
 __all__ = ["Empty", "SimpleQueue", "has_green_threads", "new_selector", "take"]
@@ -44,8 +44,8 @@ def take(items: SimpleQueue[T], timeout: float = math.inf, *, native: bool = Fal
     library = _patcher("threading", "thread") or _patcher("socket", "socket") or _patcher("time", "time")
     if native or library is None:
         return items.get(timeout=None if timeout == math.inf else max(timeout, 0))
-    until, pause = time.monotonic() + timeout, 0.001
-    while items.empty() and (left := until - time.monotonic()) > 0:
+    until, pause = real_time() + timeout, 0.001
+    while items.empty() and (left := until - real_time()) > 0:
         library.sleep(min(pause, left))
         pause = min(2 * pause, MAX_PAUSE)
     return items.get_nowait()

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, Generic, Self, TypeVar, Unpack, cast
 
 from . import config, watch
+from .clock import real_time
 from .config import FOREVER, AcquireOptions, Duration
 from .decorator import decorate
 from .engine import Call, Engine, Feed, Producer
@@ -36,11 +37,11 @@ class Lease(BaseLease):
 
         Return False if the timeout passes or `cancel` is set first.
         """
-        until = time.monotonic() + self._time_limit(timeout)
+        until = real_time() + self._time_limit(timeout)
         interval = POLL_INTERVAL if config.event(cancel) else TICK
         ended: SimpleQueue[None] = SimpleQueue()
         with self._grant.listening(partial(ended.put, None)):
-            while not (self._grant.ended() or (cancel and cancel.is_set())) and (left := until - time.monotonic()) > 0:
+            while not (self._grant.ended() or (cancel and cancel.is_set())) and (left := until - real_time()) > 0:
                 receive(ended, min(left, interval, self._grant.next_look()))
         return self._grant.ended() is not None
 

@@ -19,12 +19,12 @@ import logging
 import os
 import sys
 import threading
-import time
 import weakref
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
+from .clock import real_time
 from .config import Config
 from .errors import Closed
 from .green import Empty, SimpleQueue, has_green_threads, new_selector, take
@@ -45,8 +45,7 @@ class Loop(asyncio.SelectorEventLoop):
     """The event loop of a client."""
 
     def time(self) -> float:
-        """Return monotonic time that includes suspension of the machine, where the system offers that."""
-        return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
+        return real_time()
 
 
 def may_wait() -> bool:

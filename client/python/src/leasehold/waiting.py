@@ -6,12 +6,12 @@ the thread has ended, or has been blocked for longer than the call may take.
 
 import asyncio
 import threading
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
+from .clock import real_time
 from .engine import Call, Engine
 from .errors import Cancelled
 from .green import Empty, SimpleQueue, take
@@ -33,10 +33,10 @@ class Patience:
         self._threads = threads
         # A greenlet may never run again, for example if it was started on a thread of a pool that is now idle.
         self._limit = threads.session.config.timeout + (0 if threads.green else wait) + TICK
-        self._beats, self._looked_at, self._blocked = threads.beats, time.monotonic(), 0.0
+        self._beats, self._looked_at, self._blocked = threads.beats, real_time(), 0.0
 
     def exhausted(self) -> bool:
-        beats, moment = self._threads.beats, time.monotonic()
+        beats, moment = self._threads.beats, real_time()
         self._blocked = self._blocked + min(moment - self._looked_at, TICK) if beats == self._beats else 0
         self._beats, self._looked_at = beats, moment
         return self._blocked > self._limit
