@@ -218,3 +218,55 @@ func TestPlayground_OpensAScenarioWithoutDrawing(t *testing.T) {
 	p.waitForText(".guide", "Figure 8")
 	p.waitForText(".guide .aside", "curl -sS 127.0.0.1:8001/v1/acquire")
 }
+
+// forgettableTab lets a test hide the tab, and end the timers of five minutes. It begins hidden, like a tab
+// that is opened in the background.
+const forgettableTab = `{
+	const [start, stop, long] = [setTimeout, clearTimeout, new Map()];
+	window.setTimeout = (task, ms) => { const id = start(task, ms); if (ms === 300000) long.set(id, task); return id; };
+	window.clearTimeout = (id) => { long.delete(id); stop(id); };
+	window.passFiveMinutes = () => [...long].map(([id, task]) => { long.delete(id); stop(id); task(); }).length;
+	window.passRealTime = (ms) => new Promise((resolve) => start(resolve, ms));
+	window.realNow = performance.now.bind(performance);
+	Object.defineProperty(document, 'hidden', { value: true, writable: true });
+	window.setHidden = (hidden) => { document.hidden = hidden; return document.dispatchEvent(new Event('visibilitychange')); };
+}`
+
+func TestPlayground_StopsTimeInAForgottenTab(t *testing.T) {
+	p := visitPlayground(t, "?manual")
+	if _, err := chromedp.Call(p.ctx, cdppage.AddScriptToEvaluateOnNewDocument, cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: forgettableTab}); err != nil {
+		t.Fatal(err)
+	}
+	p.navigate(eval[string](p, "location.href"))
+	p.click("Terminal")
+	p.enter("timeout n1; leasehold acquire --holder alice --ttl 1h job", "token 4")
+	p.enter("pause n4; kill n5; leasehold acquire --holder bob --wait 5m job &", "killed n5")
+	p.waitFor("fetch(new URL('nodes/n1/v1/status', location).href).then((r) => r.json()).then((s) => window.index = s.applied_index), window.index === 5") // Bob is in the queue.
+
+	// These expressions bound the real time at which the lease will expire.
+	const remaining = "fetch(new URL('nodes/n1/v1/leases/job', location).href).then((r) => r.json()).then((lease) => lease.remaining_ms)"
+	const earliest, latest = "(async () => realNow() + await " + remaining + ")()", remaining + ".then((ms) => realNow() + ms)"
+	const stop, message = 3000, "time stood still"
+	for range 2 {
+		before := eval[float64](p, earliest)
+		if got := eval[int](p, "passFiveMinutes()"); got != 1 {
+			t.Fatalf("the hidden tab has %d timers of five minutes, want 1", got)
+		}
+		eval[bool](p, "passRealTime(%s).then(() => setHidden(false))", stop)
+		p.waitForText(".toast", message)
+		if delay := eval[float64](p, latest) - before; delay < stop/2 {
+			t.Errorf("a stop of %d ms delayed the expiry by %.0f ms, want about as much", stop, delay)
+		}
+		p.waitForStatus("Leader: n1", "3 of 5 nodes up")
+		p.waitForNoText(".toast", message)
+		eval[bool](p, "setHidden(true)")
+	}
+
+	eval[bool](p, "setHidden(false)")
+	p.waitForFrame()
+	if timers, toasts := eval[int](p, "passFiveMinutes()"), p.texts(".toast"); timers != 0 || len(toasts) != 0 {
+		t.Errorf("a short absence left %d timers and the messages %q, want none", timers, toasts)
+	}
+	p.enter("leasehold release --holder alice --token 4 job")
+	p.waitForText("#terminal pre", "holder bob")
+}

@@ -234,7 +234,8 @@ export class Poller {
     if (!api.gateway) return api.request(id, path, { timeout: pollTimeout });
     const timeout = this.#silent.has(id) ? silentTimeout : pollTimeout;
     // A hidden tab may count only one tick per minute, and would block the connection for that long.
-    const signal = globalThis.document?.hidden ? AbortSignal.timeout(timeout) : undefined;
+    // The playground has unlimited connections, and its nodes are not silent while its time stands still.
+    const signal = globalThis.document?.hidden && !host.isPlayground ? AbortSignal.timeout(timeout) : undefined;
     const result = await api.request(id, path, { poll: true, timeout, signal });
     if (result.status !== 0 || !api.canReach(id)) return result;
     /** @type {import('./api.mjs').Result<Status>} */
