@@ -11,7 +11,11 @@ import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import nodeTls from "node:tls";
 import { Client, type ClientOptions } from "../src/index.js";
+import { Resolver } from "../src/resolver.js";
+import { Transport } from "../src/transport.js";
 
 const limit = { timeout: 60_000 };
 
@@ -97,6 +101,28 @@ for (const [name, library] of Object.entries(libraries)) {
     assert.equal(respond.mock.callCount(), 0);
   });
 }
+
+// Node.js 24 pools the socket of a request that is aborted in the tick in which it began.
+test("an early abort leaves no socket in the pool that never connects", limit, async (t) => {
+  replaceAgent(t, http);
+  resolveTo(t, "127.0.0.1");
+  const server = `http://node.test:${await listen(t, http, respondFree)}`;
+  const transport = new Transport("", undefined, new Resolver([server]));
+  const aborted = new AbortController();
+  const first = transport.send(server, { path: "/livez" }, aborted.signal);
+  aborted.abort();
+  await assert.rejects(first);
+  await setImmediate();
+  assert.equal((await transport.send(server, { path: "/livez" }, t.signal)).status, 200);
+});
+
+test("failed dials do not parse the CA again", limit, async (t) => {
+  const port = await listen(t, https, respondFree);
+  const client = connect(t, { servers: `127.0.0.2:${port}`, timeoutMs: 100, tls: { ca } });
+  const parse = t.mock.method(nodeTls, "createSecureContext");
+  await assert.rejects(client.get("job"), { name: "Unavailable" });
+  assert.equal(parse.mock.callCount(), 0);
+});
 
 /** A mock's socket can hand the request to the program's handlers while it claims to be connecting. */
 class MockSocket extends net.Socket {
