@@ -233,12 +233,13 @@ func TestExec_SearchesRelativeDirectoriesInPath(t *testing.T) {
 	s := startSingleNode(t)
 	const script = `cd "$1" && mkdir bin && printf "$3" >bin/job && chmod +x bin/job && cp bin/job . &&
 		PATH=$2:$PATH exec "$0" exec a -- job`
+	const body = `cd "${0%%/*}" && exit 7` // printf turns %% into %, so the job enters its own directory
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, entry := range []string{"./bin", "bin", ".", ""} {
-		for _, job := range []string{`#!/bin/sh\nexit 7`, "exit 7"} {
+		for _, job := range []string{`#!/bin/sh\n` + body, body} {
 			p := launchCommand(t, asLeasehold(s.address), "sh", "-c", script, self, t.TempDir(), entry, job)
 			if code := p.code(t); code != 7 {
 				t.Errorf("job %q with %q in PATH: exit code %d, want 7", job, entry, code)

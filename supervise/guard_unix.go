@@ -108,8 +108,9 @@ func (g *guard) start(command []string) *StartError {
 
 func (g *guard) startProcess(name string, args []string) error {
 	g.command = exec.Command(name, args...)
-	if errors.Is(g.command.Err, exec.ErrDot) {
-		g.command.Err = nil // a shell also searches the relative directories in PATH
+	if errors.Is(g.command.Err, exec.ErrDot) { // a shell also searches the relative directories in PATH
+		g.command.Err = nil
+		g.command.Path = "./" + g.command.Path // a script finds its directory in $0
 	}
 	g.command.Stdin, g.command.Stdout, g.command.Stderr = os.Stdin, os.Stdout, os.Stderr
 	g.command.SysProcAttr = &syscall.SysProcAttr{}
