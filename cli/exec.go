@@ -61,9 +61,10 @@ LEASEHOLD_HOLDER and LEASEHOLD_CLUSTER_ID added to its environment. A script wit
 is run by /bin/sh.
 
 A few details differ from a shell. An ignored HUP or INT stays ignored, but other signals that
-the caller ignores or blocks can be reset. For example, a closed pipe ends COMMAND even under
-systemd, which ignores PIPE. A closed standard stream becomes /dev/null. No directory is
-searched if PATH is empty or unset, and "link/.." in PATH does not follow the symbolic link.
+the caller ignores or blocks can be reset. For example, systemd starts a service with PIPE
+ignored, but a closed pipe still ends COMMAND. A closed standard stream becomes /dev/null. No
+directory is searched if PATH is empty or unset, "link/.." in PATH does not follow the symbolic
+link, and a file in PATH that is not executable counts as not found.
 
 A signal that is sent only to leasehold is forwarded to COMMAND, and a second such SIGTERM or
 SIGINT kills all of COMMAND's processes. A signal from the terminal, such as Ctrl-C, reaches
@@ -81,9 +82,9 @@ helper process kills COMMAND's processes. A revoked lease, however, can go to th
 while COMMAND is still running. Use --lock-delay to make the next holder wait.
 
 With --lock-delay, the grant is left to expire after a loss, a crash of COMMAND, the kill that
-a second signal causes, or the death of a helper process. The next holder then waits for the
-rest of the TTL and for the delay. COMMAND has crashed if a signal other than HUP, INT, TERM or
-PIPE has ended it, or if it exits with a shell's code for such a signal (128+n).
+a second SIGTERM or SIGINT causes, or the death of a helper process. The next holder then waits
+for the rest of the TTL and for the delay. COMMAND has crashed if a signal other than HUP, INT,
+TERM or PIPE has ended it, or if it exits with a shell's code for such a signal (128+n).
 
 On Linux, "COMMAND's processes" means COMMAND and all its descendants, including daemons. On
 macOS, it means the process group of COMMAND and most other descendants, and elsewhere only that
