@@ -17,7 +17,8 @@ import (
 // Equal lines form a series, of which the log shows the beginning, each new error, and an occasional
 // reminder. A series ends with a pause or with an event, so the next failure is logged in full. An event
 // is a line that leasehold itself logs at the level info, such as a revoke or a change of leader.
-// Events are never omitted, so code that retries must log its failures as warnings.
+// Events are never omitted, so code that retries must log its failures as warnings. Backups and failed
+// admin calls end no series, even at the level info.
 
 const (
 	repeatsShown     = 10

@@ -28,12 +28,13 @@ groups:
         for: 5m
         annotations: {summary: "One more failure stops the cluster: only a bare majority of its {{ $value }} voters responds"}
       # A rolling restart moves the leadership, so restarts, which reset the counter, raise the limit from 3 to at
-      # most 6. The second line reports leaders that keep crashing. floor removes what increase extrapolates.
+      # most 6. floor removes what increase extrapolates. The second line reports leaders that keep crashing. It
+      # counts terms, because a crash can reset the counter before it is scraped.
       - alert: LeaseholdLeaderChanges
         expr: |
           sum(floor(increase(leasehold_leader_changes_total[15m]))) > 3 + clamp_max(sum(resets(leasehold_leader_changes_total[15m])), 3)
-          or sum(floor(increase(leasehold_leader_changes_total[15m]))) > 3 and sum(floor(increase(leasehold_leader_changes_total[1h]))) > 12
-        annotations: {summary: "{{ $value | humanize }} leader changes in 15 minutes; check for slow disks, network problems, or a --heartbeat-timeout that is too short"}
+          or floor(delta(max(leasehold_term)[15m:1m])) > 3 and floor(delta(max(leasehold_term)[1h:1m])) > 12
+        annotations: {summary: "{{ $value | humanize }} leader changes in 15 minutes; check for crashes, slow disks, network problems, or a --heartbeat-timeout that is too short"}
       # On a quiet node, a single write is more than 1%. So the rule also needs three slow writes in 30 minutes.
       - alert: LeaseholdSlowDisk
         expr: |
@@ -50,8 +51,11 @@ groups:
         expr: rate(leasehold_clock_stalled_seconds_total[5m]) > 0.01
         annotations: {summary: "{{ $labels.instance }} gets no CPU for {{ $value | humanizePercentage }} of the time, which delays the expiry of leases"}
       # rate needs two scrapes in its range. If scrapes are rarer, or one is late or has failed, irate uses the last two.
+      # Those of a node that is down would stay the last two, so the rule excludes such a node.
       - alert: LeaseholdOverloaded
-        expr: rate(leasehold_overload_refusals_total[1m]) > 0 or irate(leasehold_overload_refusals_total[3m]) > 0
+        expr: |
+          (rate(leasehold_overload_refusals_total[1m]) > 0 or irate(leasehold_overload_refusals_total[3m]) > 0)
+          unless on (instance) max_over_time(up{job="leasehold"}[90s]) == 0
         for: 2m
         annotations: {summary: "{{ $labels.instance }} is overloaded, and refuses {{ $value | humanize }} {{ $labels.work }}s per second"}
       - alert: LeaseholdFileDescriptors
@@ -68,7 +72,7 @@ groups:
         annotations: {summary: "The certificate chain of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"}
       # A node retries every second. A few attempts fail if a new certificate arrives before its key.
       - alert: LeaseholdReloadFailed
-        expr: increase(leasehold_reload_errors_total[2m]) > 0
+        expr: irate(leasehold_reload_errors_total[3m]) > 0
         for: 3m
         annotations: {summary: "{{ $labels.instance }} cannot reload its {{ $labels.file }}; see its log for the reason"}
       - alert: LeaseholdStaleWriter

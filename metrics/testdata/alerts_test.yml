@@ -248,12 +248,25 @@ tests:
     interval: 3m
     input_series:
       - {series: 'leasehold_leader{instance="n1"}', values: 1x20}
+      - {series: 'leasehold_term{instance="n1"}', values: 2+1x20}
       - {series: 'leasehold_leader_changes_total{instance="n1"}', values: 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0}
       - {series: 'leasehold_leader_changes_total{instance="n2"}', values: 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0}
       - {series: 'leasehold_leader_changes_total{instance="n3"}', values: 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 45m
+        exp_samples: [{labels: '{alertname="LeaseholdLeaderChanges"}', value: 1}]
+
+  - name: leaders that crash before they are scraped fire an alert
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_leader{instance="n1"}', values: 0x5}
+      - {series: 'leasehold_leader_changes_total{instance="n1"}', values: 0x5}
+      - {series: 'leasehold_term{instance="n1"}', values: 2+60x5}
+      - {series: 'leasehold_applied_index{instance="n1"}', values: 10+60x5}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 2m
         exp_samples: [{labels: '{alertname="LeaseholdLeaderChanges"}', value: 1}]
 
   # n1 writes every ten minutes, and n2 writes once.
@@ -285,15 +298,26 @@ tests:
         eval_time: 7m
         exp_samples: [{labels: '{alertname="LeaseholdSlowDisk",instance="n1"}', value: 1}]
 
-  - name: an overload fires although some scrapes fail
+  - name: an overload and a broken file fire although some scrapes fail
     interval: 1m
     input_series:
       - {series: 'leasehold_leader{instance="n1"}', values: 1x9}
       - {series: 'leasehold_overload_refusals_total{instance="n1",work="request"}', values: 0 600 stale 1800 2400 stale 3600 4200}
+      - {series: 'leasehold_reload_errors_total{instance="n1",file="keys"}', values: 0 60 stale 180 240 stale 360 420}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 6m30s
-        exp_samples: [{labels: '{alertname="LeaseholdOverloaded",instance="n1"}', value: 1}]
+        exp_samples:
+          - {labels: '{alertname="LeaseholdOverloaded",instance="n1"}', value: 1}
+          - {labels: '{alertname="LeaseholdReloadFailed",instance="n1"}', value: 1}
+
+  - name: a node that refuses one request and stops is not overloaded
+    interval: 15s
+    input_series:
+      - {series: 'up{job="leasehold",instance="n1"}', values: 1 1 0x20}
+      - {series: 'leasehold_overload_refusals_total{instance="n1",work="request"}', values: 0 1 stale}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertname="LeaseholdOverloaded",alertstate="firing"}[5m])', eval_time: 5m, exp_samples: []}
 
   - name: short troubles that span a scrape fire nothing
     interval: 1m
