@@ -1,11 +1,12 @@
-// Replaces the clocks and timers of the thread that imports it with ones that can be stopped.
+// Replaces the clocks and timers of the thread that imports it with ones that can be stopped. A timeout takes
+// no further arguments, and only clearTimeout cancels it. The timestamps of events and frames keep real time.
 
 /** @typedef {{task: () => void, due: number, handle?: number}} Timer */
 
 const { setTimeout: startTimer, clearTimeout: stopTimer, setInterval: startInterval } = globalThis;
 const realNow = performance.now.bind(performance);
 const pending = /** @type {Set<Timer>} */ (new Set());
-let [stoppedAt, lag] = [0, 0]; // the time that a stopped clock shows, and the total length of the earlier stops
+let [stoppedAt, lag] = [0, 0]; // the time that a stopped clock shows (0 while it runs), and the total length of earlier stops
 
 export const isStopped = () => stoppedAt > 0;
 
@@ -31,6 +32,6 @@ Object.assign(globalThis, {
   // The time of day lags too, because the web UI uses it to order the events of leases among Raft's events.
   Date: class extends Date {
     static now() { return super.now() - Math.round(lag); }
-    constructor(time = Date.now()) { super(time); }
+    constructor(/** @type {[number] | []} */ ...args) { super(...(args.length ? args : /** @type {[number]} */ ([Date.now()]))); }
   },
 });
