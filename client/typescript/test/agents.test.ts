@@ -105,12 +105,12 @@ for (const [name, library] of Object.entries(libraries)) {
 // Node.js 24 pools the socket of a request that is aborted in the tick in which it began.
 test("an early abort leaves no socket in the pool that never connects", limit, async (t) => {
   replaceAgent(t, http);
-  resolveTo(t, "127.0.0.1");
+  resolveTo(t, "::1", "127.0.0.1");
   const server = `http://node.test:${await listen(t, http, respondFree)}`;
   const transport = new Transport("", undefined, new Resolver([server]));
   const aborted = new AbortController();
   const first = transport.send(server, { path: "/livez" }, aborted.signal);
-  aborted.abort();
+  aborted.abort(null);
   await assert.rejects(first);
   await setImmediate();
   assert.equal((await transport.send(server, { path: "/livez" }, t.signal)).status, 200);
