@@ -29,11 +29,11 @@ groups:
         annotations: {summary: "One more failure stops the cluster: only a bare majority of its {{ $value }} voters responds"}
       # A rolling restart moves the leadership, so restarts, which reset the counter, raise the limit from 3 to at
       # most 6. floor removes what increase extrapolates. The second line reports leaders that keep crashing. It
-      # counts terms, because a crash can reset the counter before it is scraped.
+      # counts terms, because a crash can reset the counter before it is scraped. An empty node has term 0.
       - alert: LeaseholdLeaderChanges
         expr: |
           sum(floor(increase(leasehold_leader_changes_total[15m]))) > 3 + clamp_max(sum(resets(leasehold_leader_changes_total[15m])), 3)
-          or floor(delta(max(leasehold_term)[15m:1m])) > 3 and floor(delta(max(leasehold_term)[1h:1m])) > 12
+          or floor(delta(max(leasehold_term > 0)[15m:1m])) > 3 and floor(delta(max(leasehold_term > 0)[1h:1m])) > 12
         annotations: {summary: "{{ $value | humanize }} leader changes in 15 minutes; check for crashes, slow disks, network problems, or a --heartbeat-timeout that is too short"}
       # On a quiet node, a single write is more than 1%. So the rule also needs three slow writes in 30 minutes.
       - alert: LeaseholdSlowDisk
@@ -72,7 +72,7 @@ groups:
         annotations: {summary: "The certificate chain of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"}
       # A node retries every second. A few attempts fail if a new certificate arrives before its key.
       - alert: LeaseholdReloadFailed
-        expr: irate(leasehold_reload_errors_total[3m]) > 0
+        expr: irate(leasehold_reload_errors_total[3m]) > 0 unless on (instance) max_over_time(up{job="leasehold"}[90s]) == 0
         for: 3m
         annotations: {summary: "{{ $labels.instance }} cannot reload its {{ $labels.file }}; see its log for the reason"}
       - alert: LeaseholdStaleWriter

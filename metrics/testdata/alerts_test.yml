@@ -269,6 +269,15 @@ tests:
         eval_time: 2m
         exp_samples: [{labels: '{alertname="LeaseholdLeaderChanges"}', value: 1}]
 
+  - name: an empty node that is scraped first fires nothing
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_leader{instance="n1"}', values: _ 1x4}
+      - {series: 'leasehold_term{instance="n1"}', values: _ 40x4}
+      - {series: 'leasehold_term{instance="n2"}', values: 0 40x4}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[5m])', eval_time: 5m, exp_samples: []}
+
   # n1 writes every ten minutes, and n2 writes once.
   - name: a slow disk that is rarely written fires, and a single slow write does not
     interval: 1m
@@ -311,13 +320,14 @@ tests:
           - {labels: '{alertname="LeaseholdOverloaded",instance="n1"}', value: 1}
           - {labels: '{alertname="LeaseholdReloadFailed",instance="n1"}', value: 1}
 
-  - name: a node that refuses one request and stops is not overloaded
+  - name: the last troubles of a node that has stopped fire nothing
     interval: 15s
     input_series:
-      - {series: 'up{job="leasehold",instance="n1"}', values: 1 1 0x20}
-      - {series: 'leasehold_overload_refusals_total{instance="n1",work="request"}', values: 0 1 stale}
+      - {series: 'up{job="leasehold",instance="n1"}', values: 1x4 0x20}
+      - {series: 'leasehold_reload_errors_total{instance="n1",file="keys"}', values: 0+15x4 stale}
+      - {series: 'leasehold_overload_refusals_total{instance="n1",work="request"}', values: 0x3 1 stale}
     promql_expr_test:
-      - {expr: 'count_over_time(ALERTS{alertname="LeaseholdOverloaded",alertstate="firing"}[5m])', eval_time: 5m, exp_samples: []}
+      - {expr: 'count_over_time(ALERTS{alertname=~".*(Overloaded|ReloadFailed)",alertstate="firing"}[6m])', eval_time: 6m, exp_samples: []}
 
   - name: short troubles that span a scrape fire nothing
     interval: 1m
