@@ -75,7 +75,7 @@ When COMMAND exits, leasehold keeps the lease until COMMAND's remaining processe
 finished. If that takes longer than --grace, they get SIGTERM, and SIGKILL 2s later, and
 leasehold prints a message. SIGINT (Ctrl-C), SIGQUIT or SIGTERM ends the grace period early.
 The job is then unfinished, so leasehold ends by that signal even if COMMAND exited with 0.
-A second SIGINT or SIGTERM, even from the terminal, kills the remaining processes.
+Another SIGINT or SIGTERM after that, even from the terminal, kills the remaining processes.
 
 If the lease is lost or about to expire, COMMAND's processes get SIGTERM, and then SIGKILL
 early enough to be gone before the lease expires. If leasehold itself is paused or killed, a
