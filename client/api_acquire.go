@@ -48,7 +48,7 @@ func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant,
 		state := &waitState{wait: validWait(a)}
 		g, err := send(ctx, a, state.wait, state)
 		left := time.Until(until)
-		if callerChoseID || left <= 0 || !errors.Is(err, lease.ErrRequestEnded) {
+		if callerChoseID || left <= 0 || !is(err, lease.ErrRequestEnded) {
 			return g, err
 		}
 		// The grant ended before any server could report it. The caller never had it, so the
@@ -150,16 +150,16 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 			return g, err
 		}
 		attemptOpen = attemptOpen || refusal.otherAttemptOpen
-		busy := errors.Is(err, ErrHeld) || errors.Is(err, ErrCooling) || errors.Is(err, ErrWaitTimeout)
+		busy := is(err, ErrHeld) || is(err, ErrCooling) || is(err, ErrWaitTimeout)
 		switch {
 		case refusal.Field == "reclaim_token" && step.ReclaimToken != 0:
 			step.ReclaimToken = 0
-		case errors.Is(err, ErrHeld) && refusal.Lease != nil && refusal.Holder() == a.Holder && refusal.Lease.Token != tried:
+		case is(err, ErrHeld) && refusal.Lease != nil && refusal.Holder() == a.Holder && refusal.Lease.Token != tried:
 			tried = refusal.Lease.Token
 			step.Reclaim, step.ReclaimToken = true, tried
 		case busy && step.WaitMillis == 0 && wait > 0: // join the queue
 		default:
-			if attemptOpen && !busy && !errors.Is(err, ErrRequestEnded) {
+			if attemptOpen && !busy && !is(err, ErrRequestEnded) {
 				refusal.becomeUnknown()
 			}
 			refusal.otherAttemptOpen = attemptOpen
@@ -242,7 +242,7 @@ func (api *API) releaseIfGranted(ctx context.Context, a wire.AcquireRequest) (se
 		if r.State != "ended" {
 			_, err = api.Release(ctx, wire.ReleaseRequest{Name: r.Name, Holder: a.Holder, Token: r.Token})
 		}
-		if err == nil || errors.Is(err, ErrLost) {
+		if err == nil || is(err, ErrLost) {
 			return true, nil
 		}
 	}

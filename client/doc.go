@@ -87,6 +87,10 @@
 // If the cluster refuses a request, an *[Error] has the details. Config.OnError receives the errors
 // of background work, such as failed renewals.
 //
+// The error of an interrupted call also matches the cause of its context. A call under the context of
+// another lease can therefore match ErrLost because that other lease is lost. [Lease.Err] and
+// [Error.Code] do not depend on the cause.
+//
 // # Reading the code
 //
 // The package has two layers. The upper layer, [Client] and [Lease], decides how long a grant
@@ -116,5 +120,6 @@
 //
 // Then read deadline.go, which decides when a holder must stop, and renewer.go. On a first reading,
 // skip the files that handle special cases: batch.go (concurrent calls), longwait.go and
-// waitcheck.go (waits), and cluster_pin.go and poll.go (other clusters).
+// waitcheck.go (waits), and cluster_pin.go and poll.go (other clusters). Before you add code that
+// tests an error, read cause.go.
 package client

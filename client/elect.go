@@ -83,14 +83,14 @@ func (c *Client) term(ctx context.Context, name string, o *ElectOptions, lead fu
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
-		return isRetryable(err), err
+		return c.isRetryable(err), err
 	}
 	defer func() { _ = l.Release() }() // also if lead panics
 	err, ended := leadWith(ctx, l, o.StepDown, lead)
 	if ctx.Err() != nil {
 		return false, joinLeadError(context.Cause(ctx), err)
 	}
-	if lost := l.Err(); errors.Is(lost, ErrLost) {
+	if lost := l.Err(); is(lost, ErrLost) {
 		return true, joinLeadError(lost, err)
 	}
 	if ended != nil && (err == nil || errors.Is(err, context.Canceled) || errors.Is(err, ended)) {
@@ -129,13 +129,13 @@ func leadWith(ctx context.Context, l *Lease, stepDown <-chan struct{}, lead func
 }
 
 // isRetryable reports whether a call that failed with err may succeed later.
-func isRetryable(err error) bool {
-	var e *Error
-	if errors.Is(err, ErrWaitTimeout) || errors.Is(err, ErrClosed) || !errors.As(err, &e) && !errors.Is(err, ErrLost) {
+func (c *Client) isRetryable(err error) bool {
+	if is(err, ErrWaitTimeout) || c.isClosed(err) {
 		return false
 	}
-	if e == nil {
-		return true
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return is(err, ErrLost)
 	}
 	switch e.Status {
 	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,

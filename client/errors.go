@@ -123,19 +123,24 @@ func (e *Error) Error() string {
 // Unwrap returns the sentinel errors for the code, a [FieldError] if a field was invalid, and the
 // cause.
 func (e *Error) Unwrap() []error {
-	var errs []error
+	errs := e.sentinels()
+	if e.Field != "" {
+		errs = append(errs, &FieldError{Field: e.Field, Detail: strings.TrimPrefix(e.Detail, e.Field+" ")})
+	}
+	if e.Cause != nil {
+		errs = append(errs, e.Cause)
+	}
+	return errs
+}
+
+// sentinels returns the sentinel errors that e matches without its cause.
+func (e *Error) sentinels() (errs []error) {
 	s := e.sentinel()
 	if s != nil {
 		errs = append(errs, s)
 	}
 	if e.waited || s == lease.ErrHeld || s == lease.ErrCooling || s == ErrWaitTimeout {
 		errs = append(errs, ErrNotAcquired)
-	}
-	if e.Field != "" {
-		errs = append(errs, &FieldError{Field: e.Field, Detail: strings.TrimPrefix(e.Detail, e.Field+" ")})
-	}
-	if e.Cause != nil {
-		errs = append(errs, e.Cause)
 	}
 	return errs
 }
@@ -218,9 +223,9 @@ func unexpectedResponse(server string, status int, what string) *Error {
 // describeCause describes a connection error without the URL and method that net/http adds.
 func describeCause(cause error) string {
 	switch {
-	case errors.Is(cause, io.EOF), errors.Is(cause, io.ErrUnexpectedEOF):
+	case is(cause, io.EOF), is(cause, io.ErrUnexpectedEOF):
 		return "the connection closed before the response was complete"
-	case errors.Is(cause, context.DeadlineExceeded):
+	case is(cause, context.DeadlineExceeded):
 		return "no response in time"
 	}
 	innermost := cause

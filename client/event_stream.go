@@ -50,7 +50,7 @@ func (s *eventStream) run(ctx context.Context) (*Error, verdict) {
 		return err, v
 	}
 	switch {
-	case o.err != nil && errors.Is(o.err, ErrCompacted):
+	case o.err != nil && is(o.err, ErrCompacted):
 		return o.err, noEffect // another server may keep more events
 	case o.err != nil:
 		return o.err, o.verdict
@@ -180,11 +180,11 @@ func (s *eventStream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Erro
 // lost returns the error of a stream that has ended.
 func (s *eventStream) lost(cause error) *Error {
 	switch {
-	case errors.Is(cause, context.DeadlineExceeded):
+	case is(cause, context.DeadlineExceeded):
 		cause = fmt.Errorf("no heartbeat for %v", heartbeatTimeout)
-	case s.lasted > 0 && errors.Is(cause, io.EOF):
+	case s.lasted > 0 && is(cause, io.EOF):
 		cause = errors.New("the server ended the stream")
-	case s.lasted > 0 && errors.Is(cause, io.ErrUnexpectedEOF):
+	case s.lasted > 0 && is(cause, io.ErrUnexpectedEOF):
 		cause = errors.New("the connection broke")
 	}
 	return unreachable(s.server, cause)

@@ -149,7 +149,8 @@ func (l *Lease) Err() error {
 }
 
 // RenewalErr returns the error of the latest renewal, or nil if that renewal was confirmed. The
-// lease may still be held after an error, because renewals continue until the deadline.
+// lease may still be held after an error, because renewals continue until the deadline. A Refresh or
+// SetValue that fails because its context has ended does not count as a renewal.
 func (l *Lease) RenewalErr() error {
 	l = l.orNotAcquired()
 	l.mu.Lock()
@@ -256,7 +257,7 @@ func (l *Lease) renewed(r renewalResult) {
 // isLoss reports whether the server says that the grant has ended or belongs to another holder.
 func isLoss(err error) (*Error, bool) {
 	refusal, ok := errors.AsType[*Error](err)
-	return refusal, ok && (errors.Is(err, ErrLost) || errors.Is(err, ErrNotHolder))
+	return refusal, ok && (is(err, ErrLost) || is(err, ErrNotHolder))
 }
 
 // expire ends a lease whose deadline has passed.
@@ -280,7 +281,7 @@ func (l *Lease) end(why error) {
 	if !first {
 		return
 	}
-	if wasHeld := l.client.renewer.remove(l); wasHeld && errors.Is(why, ErrLost) {
+	if wasHeld := l.client.renewer.remove(l); wasHeld && is(why, ErrLost) {
 		l.client.reporter.report(why)
 	}
 }
@@ -350,7 +351,7 @@ func (l *Lease) awaitRelease() error {
 // sendRelease releases the grant at the server. priorErr is the result of [Lease.Err] before the
 // release began.
 func (l *Lease) sendRelease(ctx context.Context, priorErr error) error {
-	if lost, ok := errors.AsType[*LostError](priorErr); ok && lost.How != "" && l.skipRelease() {
+	if lost, ok := priorErr.(*LostError); ok && lost.How != "" && l.skipRelease() {
 		return priorErr
 	}
 	from, ttl := l.basis()

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -53,7 +52,7 @@ func (all Leases) link() {
 }
 
 func recordIfLoss(endCause error, records ...*interruption.Record) {
-	if errors.Is(endCause, ErrLost) {
+	if is(endCause, ErrLost) {
 		for _, record := range records {
 			record.Set("a lease was lost")
 		}
@@ -69,7 +68,7 @@ func (l *Lease) wasInterrupted() bool {
 // releaseInterrupted is [Lease.sendRelease] for interrupted work. The time for the lookup counts from
 // when the release has begun, so that the lookups of a large set cannot use up the time for its releases.
 func (l *Lease) releaseInterrupted(ctx context.Context, priorErr error, begun time.Time) error {
-	lost, isLost := errors.AsType[*LostError](priorErr)
+	lost, isLost := priorErr.(*LostError)
 	hasEnded := isLost && lost.How != "" && lost.Index != 0
 	if hasEnded || l.delay.Load() == delayNone {
 		return l.sendRelease(ctx, priorErr)

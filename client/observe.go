@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"iter"
 
 	"leasehold/httpapi/wire"
@@ -54,11 +53,11 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Holding, er
 			case ctx.Err() != nil:
 				yield(Holding{}, cancelled(ctx))
 				return
-			case errors.Is(err, ErrCompacted): // the watch has fallen behind; read the lease again
-			case !yield(Holding{}, err) || !isRetryable(err):
+			case is(err, ErrCompacted): // the watch has fallen behind; read the lease again
+			case !yield(Holding{}, err) || !c.isRetryable(err):
 				return
 			}
-			o.failed = o.failed || !errors.Is(err, ErrCompacted)
+			o.failed = o.failed || !is(err, ErrCompacted)
 			if o.emitted > before {
 				round = 0
 			}

@@ -138,7 +138,7 @@ func (c *Client) sweep(name string) {
 
 // isOutage reports whether a call has failed because the cluster could not serve it at that time.
 func isOutage(err error) bool {
-	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknown) || isOverLimit(err)
+	return is(err, ErrUnavailable) || is(err, ErrUnknown) || isOverLimit(err)
 }
 
 // releaseIfOrphan releases the grant that l shows if it is an orphan, and reports whether that grant
@@ -161,7 +161,7 @@ func (c *Client) releaseIfOrphan(ctx context.Context, l wire.Lease) (ended bool,
 		return false, nil
 	}
 	err = c.releaseGrant(ctx, l.ClusterID, wire.ReleaseRequest{Name: l.Name, Holder: l.Holder, Token: l.Token}, releaseTimeout)
-	if err != nil && !errors.Is(err, ErrLost) {
+	if err != nil && !is(err, ErrLost) {
 		return false, err
 	}
 	c.orphans.forget(same...)
@@ -172,7 +172,7 @@ func (c *Client) releaseIfOrphan(ctx context.Context, l wire.Lease) (ended bool,
 // it releases that grant and reports whether the grant has ended.
 func (c *Client) releaseOwnOrphan(ctx context.Context, err error) bool {
 	refusal, ok := errors.AsType[*Error](err)
-	if !ok || !errors.Is(err, ErrHeld) || refusal.Lease == nil {
+	if !ok || !is(err, ErrHeld) || refusal.Lease == nil {
 		return false
 	}
 	ended, _ := c.releaseIfOrphan(ctx, *refusal.Lease) // the caller returns the refusal
@@ -204,7 +204,7 @@ func (c *Client) withdrawInBackground(a wire.AcquireRequest) {
 func (c *Client) releaseInBackground(l *Lease) {
 	c.cleanUp(l.orphan(), func(ctx context.Context) (bool, error) {
 		err := c.releaseGrant(ctx, l.clusterID, wire.ReleaseRequest{Name: l.name, Holder: c.holder, Token: l.token}, releaseTimeout)
-		return err == nil || errors.Is(err, ErrLost), err
+		return err == nil || is(err, ErrLost), err
 	})
 }
 
@@ -216,7 +216,7 @@ func (c *Client) cleanUp(o orphan, settle func(context.Context) (settled bool, e
 		switch {
 		case settled:
 			c.orphans.forget(o)
-		case err != nil && !errors.Is(err, ErrClosed):
+		case err != nil && !c.isClosed(err):
 			c.reporter.report(fmt.Errorf("withdraw an abandoned acquire of %s: %w", o.name, err))
 			c.sweep(o.name)
 		}

@@ -61,7 +61,7 @@ func checkNewTTL(ttl time.Duration) error {
 // changeError returns the error of a change that ended with err. The end of the lease takes
 // precedence, unless Close has interrupted the change.
 func (l *Lease) changeError(err error) error {
-	if errors.Is(err, ErrClosed) {
+	if l.client.isClosed(err) {
 		return err
 	}
 	return cmp.Or(l.Err(), err)
@@ -130,10 +130,15 @@ func (l *Lease) sendChange(ctx context.Context, renew wire.RenewRequest) (wire.G
 			e = cancelled(ctx)
 			err = e
 		}
-		if _, lost := isLoss(err); failed && unknown && !lost {
+		_, lost := isLoss(err)
+		if failed && unknown && !lost {
 			e.becomeUnknown()
 		}
-		l.renewed(renewalResult{sent, g.TTLMillis, g.Index, err})
+		// The error of an interrupted call contains the caller's cause, which must not become part of
+		// the errors of this lease.
+		if err == nil || lost || ctx.Err() == nil {
+			l.renewed(renewalResult{sent, g.TTLMillis, g.Index, err})
+		}
 		l.client.renewer.renewEarlier(l)
 		return g, err
 	}

@@ -170,7 +170,7 @@ func (b *renewalBatch) run() {
 // report passes the failure of a renewal to Config.OnError. It skips a loss, which [Lease.end]
 // reports, and a renewal that was cancelled because no lease awaits it.
 func (b *renewalBatch) report(l *Lease, err error) {
-	if _, lost := isLoss(err); err == nil || lost || errors.Is(b.ctx.Err(), context.Canceled) {
+	if _, lost := isLoss(err); err == nil || lost || is(b.ctx.Err(), context.Canceled) {
 		return
 	}
 	b.failed.Do(func() {
@@ -184,8 +184,8 @@ func (b *renewalBatch) report(l *Lease, err error) {
 
 // refusesBatch reports whether the server has refused a whole batch and would refuse it again.
 func refusesBatch(err error) bool {
-	var e *Error
-	return errors.As(err, &e) && e.Status >= 400 && e.Status < 500 && e.Status != http.StatusTooManyRequests
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Status >= 400 && e.Status < 500 && e.Status != http.StatusTooManyRequests
 }
 
 func (b *renewalBatch) renewOne(l *Lease) {

@@ -108,7 +108,7 @@ func (r *resolver) refresh(name string) *lookup {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.pending, name)
-		if errors.Is(ctx.Err(), context.Canceled) {
+		if is(ctx.Err(), context.Canceled) {
 			return
 		}
 		l.err = err

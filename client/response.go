@@ -259,8 +259,11 @@ func (b *streamBody) Close() error {
 
 // explain replaces the error of a cancelled request by the reason for the cancellation.
 func (b *streamBody) explain(err error) error {
-	if err != nil && err != io.EOF && b.ctx.Err() != nil {
-		return context.Cause(b.ctx)
+	switch cause := context.Cause(b.ctx); {
+	case err != nil && cause == io.EOF:
+		return callerError{cause} // a reader would take the bare cause for the end of the body
+	case err != nil && err != io.EOF && cause != nil:
+		return cause
 	}
 	return err
 }

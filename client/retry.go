@@ -84,7 +84,7 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 			if o.verdict == unknownEffect && r.notIdempotent {
 				return response{}, failures.err(ctx, r)
 			}
-			if r.pace != nil && errors.Is(o.err, context.DeadlineExceeded) {
+			if r.pace != nil && is(o.err.Cause, context.DeadlineExceeded) {
 				break // the other servers would only redirect the renewal to a slow leader
 			}
 			if o.err.isOverloaded() {
@@ -202,7 +202,7 @@ func (failures *failureLog) add(o outcome) {
 		failures.unknown = o.err
 	case o.err.Status != 0:
 		failures.refused = o.err
-	case failures.noResponse[o.err.source] == nil || !errors.Is(o.err, context.DeadlineExceeded):
+	case failures.noResponse[o.err.source] == nil || !is(o.err.Cause, context.DeadlineExceeded):
 		// A timeout does not replace an earlier error, which is more informative.
 		if failures.noResponse == nil {
 			failures.noResponse = make(map[string]*Error)
@@ -219,7 +219,7 @@ func (failures *failureLog) err(ctx context.Context, r request) error {
 	switch {
 	case failures.unknown != nil:
 		*e = *failures.unknown
-	case errors.Is(ctx.Err(), context.Canceled):
+	case is(ctx.Err(), context.Canceled):
 		// The caller cancelled the call before any attempt had an effect.
 		e.Code, e.Detail = codeCancelled, context.Cause(ctx).Error()
 	case failures.refused != nil:

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptrace"
 	"strings"
@@ -72,9 +71,9 @@ func (h *hedge) attempt(ctx context.Context, server string) (o outcome) {
 		o.err.Detail, o.err.source = host(first)+" redirected to "+o.err.Detail, first
 	}
 	switch {
-	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), errAttemptTimeout):
+	case ctx.Err() != nil && context.Cause(ctx) != errAttemptTimeout:
 		// The caller has cancelled or run out of time, which says nothing about the server.
-	case r.pace != nil && (ctx.Err() != nil || o.err != nil && errors.Is(o.err, errAttemptTimeout)):
+	case r.pace != nil && (ctx.Err() != nil || o.err != nil && is(o.err.Cause, errAttemptTimeout)):
 		// noteTimeout has recorded the failure, and the server may have recovered since.
 	case o.verdict != definitive && !o.err.isOverloaded():
 		api.servers.failed(server)
@@ -151,7 +150,7 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 	}
 	if err := api.checkOrigin(ctx, server, o.origin); err != nil {
 		o.discard()
-		if errors.Is(err, errPinUndecided) { // the server may well be a member
+		if is(err.Cause, errPinUndecided) { // the server may well be a member
 			return lostResponse(server, r, errPinUndecided)
 		}
 		// The server may have applied the request if it belongs to another life of the cluster (see
@@ -207,12 +206,7 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 		res, err = readResponse(hc.Do(req))
 	}
 	wasSilent := ended(res)
-	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
-		err = errUnhealthy
-	}
-	if errors.Is(err, context.Canceled) && errors.Is(context.Cause(ctx), errAttemptTimeout) {
-		err = errAttemptTimeout
-	}
+	err = requestError(ctx, res, err)
 	if err != nil && (ctx.Err() == nil || wasSilent) {
 		api.servers.stopUsing(server)
 	}
@@ -323,7 +317,7 @@ func (api *API) httpClientFor(req *http.Request) *http.Client {
 
 // notSent returns the outcome of a request that did not get a connection.
 func (api *API) notSent(server string, cause error) outcome {
-	if errors.Is(cause, context.DeadlineExceeded) && api.dialer != nil && api.dialer.isWaitingFor(hostname(server)) {
+	if is(cause, context.DeadlineExceeded) && api.dialer != nil && api.dialer.isWaitingFor(hostname(server)) {
 		cause = errLookupPending
 	}
 	return outcome{verdict: noEffect, err: unreachable(server, cause)}
@@ -339,9 +333,5 @@ func (c *connTrace) trace() *httptrace.ClientTrace {
 // neverConnected reports whether err is known to have occurred before there was a connection. If
 // the transport does not trace its connections, that is known only for dial errors.
 func (c *connTrace) neverConnected(err error, traced bool) bool {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "dial" {
-		return true
-	}
-	return traced && !c.got.Load()
+	return isDialError(err) || traced && !c.got.Load()
 }

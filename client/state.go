@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"time"
 )
 
@@ -49,7 +48,7 @@ func (l *Lease) State() State {
 
 func (l *Lease) stateLocked() State {
 	switch {
-	case errors.Is(l.endCause, ErrReleased):
+	case is(l.endCause, ErrReleased):
 		return Released
 	case l.endCause != nil:
 		return Lost

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -197,7 +196,7 @@ func (all *claims) addRequest(e ending) (done func(error)) {
 		k.requested[e.name] = requests[max(len(requests)-maxRequested, 0):]
 	})
 	return func(err error) {
-		if errors.Is(err, ErrUnknown) {
+		if is(err, ErrUnknown) {
 			time.AfterFunc(2*time.Minute, closeClaim)
 			return
 		}

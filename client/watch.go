@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
 	"net/url"
 	"slices"
@@ -141,7 +140,7 @@ func (w *watch) follow(ctx context.Context) error {
 		if compacted != nil && w.index >= compacted.Index {
 			compacted = nil // another server had the missing events
 		}
-		if errors.Is(err, ErrCompacted) {
+		if is(err, ErrCompacted) {
 			compacted = err // another server may still have the events
 		} else {
 			failed.add(outcome{verdict: noEffect, err: err})

@@ -39,6 +39,11 @@ var calls = []struct {
 		func(s *source) bool { return s.pkg != "cli" },
 		"a line break in text from a file or a server would forge a line of output; use plain.Fprintf",
 	},
+	{
+		"cause", regexp.MustCompile(`^errors\.(Is|As)$`),
+		func(s *source) bool { return s.pkg != "client" || slices.Contains(mayMatchCause, s.path) },
+		"this function also matches the cause of the caller's context, which says nothing about the call; see client/cause.go",
+	},
 }
 
 // mayPanic lists the files that may panic, either by convention (http.ErrAbortHandler drops a
@@ -48,6 +53,9 @@ var mayPanic = []string{
 	"fence/middleware.go", "fsm/command.go",
 	"httpapi/response.go", "httpapi/events.go", "httpapi/lab.go", "httpapi/problem.go", "httpapi/routes.go", "httpapi/stream.go",
 }
+
+// mayMatchCause lists the files of the Go client that are meant to examine the errors of its caller.
+var mayMatchCause = []string{"client/cause.go", "client/elect.go"}
 
 // maySleep lists the test files that may sleep in real time, because real processes cannot use the
 // virtual time of testing/synctest.

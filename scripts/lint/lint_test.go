@@ -75,6 +75,10 @@ var cases = []struct {
 		"fsm/a.go":      "package fsm\n\nimport clock \"time\"\n\nvar tick = clock.NewTimer(1) // want clock\n",
 		"fsm/a_test.go": "package fsm\n\nimport \"time\"\n\nvar now = time.Now()\n",
 	}},
+	{"the caller's cause in the client", map[string]string{
+		"client/a.go":     "package client\n\nimport \"errors\"\n\nvar _ = errors.Is(nil, nil) // want cause\n",
+		"client/cause.go": "package client\n\nimport \"errors\"\n\nvar _ = errors.Is(nil, nil)\n",
+	}},
 	{"sleeping tests", map[string]string{
 		"fsm/a.go":      "package fsm\n",
 		"fsm/a_test.go": "package fsm\n\nimport \"time\"\n\nfunc wait() { time.Sleep(1) } // want sleep\n",
