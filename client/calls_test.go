@@ -42,6 +42,8 @@ func TestAPI_PutRegister_UnknownOutcome_IsNotRepeated(t *testing.T) {
 	for name, fail := range map[string]endpoint{
 		"connection broken": resets(nil),
 		"504":               respond(http.StatusGatewayTimeout, `{"code":"outcome_unknown"}`),
+		"a proxy's 500":     respond(http.StatusInternalServerError, "<html>"),
+		"a proxy's 524":     respond(524, "<html>"),
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g, writes := newGrants(), 0
@@ -62,6 +64,19 @@ func TestAPI_PutRegister_UnknownOutcome_IsNotRepeated(t *testing.T) {
 			}
 			if writes != 1 {
 				t.Errorf("%s: the write was sent %d times, want once", name, writes)
+			}
+		})
+	}
+}
+
+// A proxy may have forwarded a write even if its own status is below 500. The error keeps that status.
+func TestAPI_PutRegister_OtherResponseOfAProxy_IsUnknown(t *testing.T) {
+	for _, status := range []int{http.StatusOK, http.StatusForbidden, http.StatusRequestTimeout, http.StatusTooManyRequests} {
+		synctest.Test(t, func(t *testing.T) {
+			api := network{"a:1": respond(status, "<html>")}.client(t, Config{Servers: []string{"a:1"}})
+			_, err := api.PutRegister(t.Context(), "config/a", wire.WriteRequest{Value: "v", Token: 7})
+			if e, ok := errors.AsType[*Error](err); !ok || !errors.Is(err, ErrUnknown) || e.Code != codeUnexpected || e.Status != status {
+				t.Errorf("status %d: got %v, want ErrUnknown with the code unexpected and that status", status, err)
 			}
 		})
 	}

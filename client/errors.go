@@ -110,6 +110,7 @@ type Error struct {
 
 	unsent           bool // no server has received the request
 	otherAttemptOpen bool // another attempt may still take effect
+	mayBeForwarded   bool // the response is not leasehold's, but a proxy may have passed the request on
 	waited           bool // the call was waiting for a taken lease when its context ended
 }
 
@@ -148,6 +149,9 @@ func (e *Error) sentinels() (errs []error) {
 func (e *Error) sentinel() error {
 	if s, ok := sentinels[e.Code]; ok {
 		return s
+	}
+	if e.mayBeForwarded {
+		return ErrUnknown
 	}
 	switch e.Status {
 	case http.StatusServiceUnavailable, http.StatusTemporaryRedirect:

@@ -242,3 +242,34 @@ func TestClient_Close_EndsTheCallsOfItsAPI(t *testing.T) {
 		}
 	})
 }
+
+// Release and Close retry while a proxy responds with error pages of its own.
+func TestLease_Release_OutlastsTheErrorsOfAProxy(t *testing.T) {
+	for _, status := range []int{http.StatusNotFound, http.StatusTooManyRequests, http.StatusInternalServerError} {
+		for name, end := range map[string]func(*Lease) error{
+			"Release": (*Lease).Release,
+			"Close":   func(l *Lease) error { return l.client.Close() },
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				g, recoversAt := newGrants(), time.Now().Add(time.Second)
+				proxy := func(r *http.Request) (*http.Response, error) {
+					if r.URL.Path == "/v1/release" && time.Now().Before(recoversAt) {
+						return respond(status, "<html>")(r)
+					}
+					resp, err := g.RoundTrip(r)
+					resp.Header = http.Header{clusterHeader: {"c1"}}
+					return resp, err
+				}
+				c := clientOf(t, map[string]endpoint{"a:1": proxy}, "a:1")
+				defer c.Close()
+				l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: time.Minute})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := end(l); err != nil || g.live("x") != nil {
+					t.Errorf("%s during the status %d returned %v and left the grant %v, want no error and no grant", name, status, err, g.live("x"))
+				}
+			})
+		}
+	}
+}

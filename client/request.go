@@ -29,6 +29,9 @@ type request struct {
 	requestID, name string
 	// notIdempotent forbids a retry after an attempt whose outcome is unknown.
 	notIdempotent bool
+	// outlastsProxy makes the call retry even if no server responds as leasehold. It is set for a
+	// release once the servers have led to a cluster, so that such a response is probably a proxy's.
+	outlastsProxy bool
 	// wait is how long the server may wait before it responds, and [API.retry] sets waitUntil from
 	// it. waitBody returns the body for the remaining wait. A request without waitBody does not
 	// join the queue, and its wait only extends the time for retries.

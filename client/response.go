@@ -131,7 +131,7 @@ func (res response) classify(server string, r request) outcome {
 			return outcome{response: res, verdict: notLeasehold, err: unexpectedResponse(server, res.status, what)}
 		}
 		if r.matches != nil && !r.matches(&res) {
-			return outcome{response: res, verdict: notLeasehold, err: unexpectedResponse(server, res.status, excerpt(res.body))}
+			return res.fromOtherService(r, unexpectedResponse(server, res.status, excerpt(res.body)))
 		}
 		return outcome{response: res, verdict: definitive}
 	}
@@ -157,9 +157,24 @@ func (res response) classify(server string, r request) outcome {
 		// A proxy lost the request or its response.
 		return lostResponse(server, r, errors.New(strings.TrimPrefix(e.Detail, host(server)+": ")))
 	case !known:
-		return outcome{response: res, verdict: notLeasehold, err: e}
+		return res.fromOtherService(r, e)
 	}
 	return outcome{response: res, verdict: definitive, err: e}
+}
+
+// fromOtherService returns the outcome of a response that no leasehold server would send. The sender may
+// be a proxy that has forwarded the request. That makes the outcome unknown if the request cannot be
+// repeated, or if the call is going to retry it.
+func (res response) fromOtherService(r request, e *Error) outcome {
+	if !r.notIdempotent && !r.outlastsProxy {
+		return outcome{response: res, verdict: notLeasehold, err: e}
+	}
+	e.mayBeForwarded = true
+	e.Detail += "; the request may or may not have taken effect"
+	if res.status >= 500 {
+		e.Code = codeUnknown // as after a node's own 500
+	}
+	return outcome{response: res, verdict: unknownEffect, err: e}
 }
 
 // isLocalRefusal reports whether a status depends on the keys or the load of one server, so that

@@ -93,10 +93,9 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 			}
 			if o.verdict == notLeasehold {
 				// Another service may have taken over the address. A retry is useless if that is
-				// true of all servers. A retry is unsafe if the request is not idempotent, because
-				// the service may have forwarded it.
+				// true of all servers.
 				otherServices++
-				if failures.unknown == nil && (r.notIdempotent || otherServices == len(order) && !api.awaitSpare(ctx, order)) {
+				if failures.unknown == nil && otherServices == len(order) && !api.awaitSpare(ctx, order) {
 					return response{}, o.err
 				}
 			}
