@@ -113,7 +113,7 @@ func (b *body) readFromClient(read func() error, end error) error {
 	switch {
 	case errors.Is(err, end):
 		b.ended, b.mustClose = true, b.mustClose || b.deadlineSet && !b.ended
-	case b.deadlineSet:
+	case b.deadlineSet: // b.stale is not nil, because interruptRead follows failReads
 		err = b.stale
 	}
 	return err

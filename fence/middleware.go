@@ -72,6 +72,8 @@ func (c Config) Validate() error {
 // sending its response, because the client does not read, is interrupted only by the server's
 // WriteTimeout.
 //
+// Middlewares for different resources, such as a bucket and an object, can wrap the same handler.
+//
 // If the middleware refuses a request, it does not call the handler. It responds with problem
 // details (RFC 9457) that contain one of these codes:
 //
@@ -109,10 +111,15 @@ func (f *fenced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancelCause(withToken(r.Context(), token))
 	defer cancel(nil)
+	// Only this guard ends overtaken. In contrast, ctx can end earlier and with any cause, such as the
+	// StaleError of an outer middleware.
+	overtaken, overtake := context.WithCancel(context.Background())
+	defer overtake()
 	b := &body{ReadCloser: r.Body, writer: w, client: r.Context()}
 	leave, err := f.enter(ctx, resource, token, func(cause error) {
 		b.failReads(cause) // first, so that reads already fail when the handler sees the cancellation
 		cancel(cause)
+		overtake()
 	})
 	if err != nil {
 		writeProblem(w, err)
@@ -125,7 +132,7 @@ func (f *fenced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	r = r.WithContext(ctx)
 	r.Body = b
-	stop := interruptWhenStale(ctx, b)
+	stop := interruptWhenStale(overtaken, b)
 	defer stop()
 	f.next.ServeHTTP(w, r)
 	stop()
@@ -139,19 +146,21 @@ func (f *fenced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (f *fenced) enter(ctx context.Context, resource string, token uint64, cancel context.CancelCauseFunc) (leave func(), err error) {
 	ctx, done := context.WithTimeout(ctx, f.config.MaxWait)
 	defer done()
-	return f.config.Guard.enter(ctx, resource, token, cancel)
+	leave, err = f.config.Guard.enter(ctx, resource, token, cancel)
+	if stale, ok := context.Cause(ctx).(*StaleError); ok && stale.Token == token && errors.Is(err, ErrBusy) {
+		return nil, stale // an outer middleware has ended the wait, and would refuse a retry with this token
+	}
+	return leave, err
 }
 
-// interruptWhenStale interrupts a blocked read of b when a newer token arrives. The caller must
+// interruptWhenStale interrupts a blocked read of b when overtaken ends. The caller must
 // call stop before it finishes the request. Otherwise a late interruption could overwrite the
 // deadline that net/http sets for the next request on the connection.
-func interruptWhenStale(ctx context.Context, b *body) (stop func()) {
+func interruptWhenStale(overtaken context.Context, b *body) (stop func()) {
 	done := make(chan struct{})
-	detach := context.AfterFunc(ctx, func() {
+	detach := context.AfterFunc(overtaken, func() {
 		defer close(done)
-		if errors.Is(context.Cause(ctx), ErrStale) {
-			b.interruptRead()
-		}
+		b.interruptRead()
 	})
 	return sync.OnceFunc(func() {
 		if !detach() {

@@ -26,19 +26,20 @@ type problem struct {
 }
 
 // problemTable maps each error to its status, its code, and advice for the client. The last row is
-// also the default for unknown errors.
+// also the default for unknown errors. ErrBusy must come first, because it is returned together with
+// the cause of the request's context, which may match any other row.
 var problemTable = []struct {
 	is     error
 	status int
 	code   string
 	advice string
 }{
+	{ErrBusy, http.StatusServiceUnavailable, "busy", "nothing was written; retry the request"},
 	{ErrToken, http.StatusBadRequest, "invalid_argument", ""},
 	{ErrStale, http.StatusPreconditionFailed, "stale_token", "nothing was written; stop using this token, because the lease has a newer holder"},
 	{ErrCluster, http.StatusPreconditionFailed, "wrong_cluster", "nothing was written"},
 	{errMissing, http.StatusPreconditionRequired, "token_required", ""},
 	{ErrFull, http.StatusTooManyRequests, "too_many_resources", "nothing was written; only resources that the server already knows can be written"},
-	{ErrBusy, http.StatusServiceUnavailable, "busy", "nothing was written; retry the request"},
 	{errNoResource, http.StatusInternalServerError, "no_resource", ""},
 }
 
@@ -58,7 +59,7 @@ func writeProblem(w http.ResponseWriter, err error) {
 	if row.code == "invalid_argument" {
 		p.Field = TokenHeader
 	}
-	if stale, ok := errors.AsType[*StaleError](err); ok {
+	if stale, ok := err.(*StaleError); ok {
 		p.Token, p.HighestToken = stale.Token, stale.Highest
 	}
 	if row.status == http.StatusServiceUnavailable {
