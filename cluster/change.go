@@ -263,7 +263,7 @@ func (m *changer) lead(ctx context.Context) {
 // client then retries at the new leader.
 func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
 	var target raft.ServerID // Once this is set, a new node that joins with the same ID is not removed.
-	return n.changer.change(ctx, func(servers []raft.Server) (*membership.Change, error) {
+	index, err := n.changer.change(ctx, func(servers []raft.Server) (*membership.Change, error) {
 		for _, s := range servers {
 			if s.ID == target || target == "" && replica.NodeID(s.ID) == id {
 				target = s.ID
@@ -275,6 +275,16 @@ func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
 		}
 		return nil, nil
 	})
+	if err == nil || target == "" {
+		return index, err
+	}
+	// The leadership or the request may have ended just after the commit. The error would then claim that
+	// nothing has happened, so the committed configuration decides.
+	servers, index := n.replica.Committed()
+	if slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == target }) {
+		return 0, err
+	}
+	return index, nil
 }
 
 // NoMember reports that no member has the given ID. The request had no effect.

@@ -60,6 +60,29 @@ func TestRemove_MemberOfUncommittedChange_IsRemoved(t *testing.T) {
 	})
 }
 
+// The leader withdraws while the followers confirm a removal. That removal is committed, so its error must
+// not say that nothing has happened.
+func TestRemove_LeaderWithdrawsBeforeTheCommit_ReportsTheRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		c.Disk("n2").SetBefore(func(clustertest.Write) error {
+			if len(n1.Raft().GetConfiguration().Configuration().Servers) == 2 {
+				n1.Withdraw()
+			}
+			return nil
+		})
+		index, err := n1.Remove(ctx, "n3")
+		c.Disk("n2").SetBefore(nil)
+		if err != nil || index == 0 {
+			t.Errorf("the removal returned the index %d and %v, want success", index, err)
+		}
+		c.Stop("n3")
+		untilMembers(c, "n1 voter, n2 voter")
+	})
+}
+
 // One of three voters is down, and a nonvoter crashes just before its promotion. With four
 // voters of which two are down, the cluster would lose its quorum.
 func TestPromote_SpareHasJustCrashed_StaysNonvoter(t *testing.T) {
