@@ -1,4 +1,4 @@
-// The public interface. Every call runs in a Scope that ends with its signal or with the client.
+// The public interface. Every call runs in a CallScope that ends with its signal or with the client.
 
 import { Acquirer } from "./acquire.js";
 import * as config from "./config.js";
@@ -7,7 +7,7 @@ import { HeldLease } from "./lease.js";
 import { get, list } from "./read.js";
 import { fields } from "./response.js";
 import { Session } from "./session.js";
-import { backoff, keepAlive, now, onAbort, Scope, sleep } from "./time.js";
+import { backoff, CallScope, keepAlive, now, onAbort, Scope, sleep, unwrap } from "./time.js";
 import type * as types from "./types.js";
 import { observe, watch } from "./watch.js";
 
@@ -73,7 +73,7 @@ export class Client implements AsyncDisposable {
     try {
       return await this.acquire(name, options);
     } catch (error) {
-      if (error instanceof NotAcquired) return null;
+      if (error instanceof NotAcquired && error !== options.signal?.reason) return null;
       throw error;
     }
   }
@@ -220,9 +220,13 @@ export class Client implements AsyncDisposable {
     call: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     using _alive = keepAlive();
-    using scope = new Scope([this.#session.closing, cancel]);
-    scope.signal.throwIfAborted();
-    return await this.#session.track(call(scope.signal));
+    using scope = new CallScope([this.#session.closing, cancel]);
+    try {
+      scope.signal.throwIfAborted();
+      return await this.#session.track(call(scope.signal));
+    } catch (error) {
+      throw unwrap(error);
+    }
   }
 
   /** Runs a generator, which keeps the process alive only while the program waits for an item. */
@@ -233,14 +237,14 @@ export class Client implements AsyncDisposable {
     const { closing } = this.#session;
     const left = new AbortController();
     const items = (async function* () {
-      using scope = new Scope([closing, cancel, left.signal]);
+      using scope = new CallScope([closing, cancel, left.signal]);
       try {
         for await (const item of generate(scope.signal)) {
           scope.signal.throwIfAborted();
           yield item;
         }
       } catch (error) {
-        if (!left.signal.aborted) throw error;
+        if (!left.signal.aborted) throw unwrap(error);
       }
     })();
     return {
@@ -273,7 +277,7 @@ export class Client implements AsyncDisposable {
     const waitUntil = now() + terms.waitMs;
     let result: T;
     try {
-      using acquiring = new Scope([signal, ended.signal]);
+      using acquiring = new CallScope([signal, ended.signal]);
       for (const name of [...given].sort()) {
         const waitMs = terms.waitMs && Math.max(waitUntil - now(), 1);
         const lease = await this.#acquirer.acquire(name, { ...terms, waitMs }, acquiring.signal);
@@ -310,7 +314,9 @@ export class Client implements AsyncDisposable {
     let interrupted = false;
     try {
       await this.#hold([name], terms, signal, async ([lease], ended) => {
-        using term = new Scope([signal, ended]);
+        using term = new Scope([ended]);
+        const detach = onAbort(signal, () => term.abort(unwrap(signal.reason)));
+        onAbort(term.signal, detach);
         held = lease;
         try {
           await lead(lease, term.signal);

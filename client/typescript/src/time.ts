@@ -94,6 +94,29 @@ export class Scope extends AbortController {
   }
 }
 
+/** Carries the reason of an abort through the client. It matches no other class of error. */
+class Aborted extends Error {
+  constructor(readonly reason: unknown) {
+    super("the call was aborted");
+  }
+}
+
+/**
+ * A CallScope is the only way in which a signal of the program or of another lease enters a call.
+ * Its reason may be any value, even an error of this client, so the scope wraps that reason. The
+ * code that classifies errors then cannot mistake it for the result of a request.
+ */
+export class CallScope extends Scope {
+  override abort(reason?: unknown): void {
+    super.abort(new Aborted(reason));
+  }
+}
+
+/** Returns an error as the program sees it: the original reason if a CallScope has wrapped it. */
+export function unwrap(error: unknown): unknown {
+  return error instanceof Aborted ? unwrap(error.reason) : error;
+}
+
 /** Waits until the promise settles, the signal aborts or the time comes. It never rejects. */
 export async function waitFor(
   promise: Promise<unknown> | undefined,

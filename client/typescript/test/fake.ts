@@ -20,6 +20,8 @@ export interface Sent {
   body: Fields;
   headers: Record<string, string>;
   at: number;
+  /** The signal that the transport has received. */
+  signal: AbortSignal;
   /** When the client closed the connection, if it had no response by then. */
   closedAt?: number;
 }
@@ -65,7 +67,8 @@ export class World {
       this.#timers.add(timer);
       return timer;
     };
-    t.mock.method(performance, "now", () => this.now);
+    t.mock.method(performance, "now"); // restores the clock after the test
+    performance.now = () => this.now; // a mock would record a stack trace for each call
     t.mock.method(globalThis, "setTimeout", setTimer);
     t.mock.method(globalThis, "clearTimeout", (timer: never) => this.#timers.delete(timer));
     t.mock.method(globalThis, "setInterval", () => undefined);
@@ -140,6 +143,7 @@ export class World {
         body: fields(request.body),
         headers: request.headers ?? {},
         at: this.now,
+        signal,
       };
       this.sent.push(sent);
       const fate = this.rule(sent) ?? this.success(sent);

@@ -75,6 +75,32 @@ test("the first address of a host is not abandoned when the second is tried", li
   assert.ok(silent.destroyed);
 });
 
+const cyclic: { errors: unknown[] } = { errors: [] };
+cyclic.errors.push(cyclic);
+
+for (const [what, reason] of Object.entries({
+  "a failed dial": { code: "ECONNREFUSED", syscall: "connect" },
+  "a certificate error": { code: "CERT_HAS_EXPIRED" },
+  "an error that contains itself": cyclic,
+})) {
+  test(`an acquire that is aborted with ${what} releases its grant`, limit, async (t) => {
+    const cancel = new AbortController();
+    let releases = 0;
+    const grant = { name: "job", holder: "me", token: 9 };
+    const respond = (response: ServerResponse) => {
+      const { url } = response.req;
+      if (url === "/v1/acquire") return cancel.abort(reason);
+      if (url === "/v1/release") releases++;
+      response.end(JSON.stringify(url === "/v1/release" ? grant : [grant]));
+    };
+    const client = await start(t, respond, { holder: "me" });
+    const acquired = client.acquire("job", { signal: cancel.signal });
+    await assert.rejects(acquired, (error) => error === reason);
+    await client.close();
+    assert.equal(releases, 1);
+  });
+}
+
 const misbehaviors: Record<string, (response: ServerResponse) => void> = {
   "an endless body": (response) => {
     const fill = () => response.write(Buffer.alloc(1 << 20, " "));
