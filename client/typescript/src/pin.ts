@@ -98,10 +98,13 @@ export class Pin {
     return !!identity && !this.isForeign(identity) && identity.life === this.identity?.life;
   }
 
-  /** Is like `Transport.send`, and records the result in `memberAt`. */
+  /** Is like `Transport.send`, and records the result in `memberAt` and `Resolver.winners`. */
   async send(server: string, request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const [begun, heardAt] = [now(), this.memberAt.get(server)];
+    const hadWinner = this.resolver.winners.has(server);
     const response = await this.transport.send(server, request, signal).catch((error: unknown) => {
+      // An attempt that had to find the address first may have run out of time for that reason.
+      if (hadWinner || !signal.aborted) this.resolver.winners.delete(server);
       const wasSilent = this.memberAt.get(server) === heardAt && now() - begun >= MAX_SILENCE_MS;
       if (!signal.aborted || wasSilent) this.memberAt.delete(server);
       throw error;
