@@ -109,14 +109,17 @@ export class Holdings {
     const { name, state, token, index } = info;
     if (state === "held") return this.sawGrant(name, token, finder);
     const reason = `nobody held it at index ${index}`;
-    this.end({ name, token: index, code: "lease_lost", reason }, finder);
+    for (const vacant of state === "shared" ? [name] : [name, `${name}~`]) {
+      this.end({ name: vacant, token: index, code: "lease_lost", reason }, finder);
+    }
   }
 
-  /** A page of a list also shows that the names that it covers but omits are free. */
+  /** A page of a list also shows that the names that it covers but omits are free or shared. */
   sawPage(leases: readonly LeaseInfo[], index: number, covers: (name: string) => boolean): void {
     const listed = new Map(leases.map((info) => [info.name, info]));
-    for (const name of [...this.#leases.keys(), ...this.#claims.keys()].filter(covers)) {
-      this.sawState(listed.get(name) ?? { name, state: "free", token: 0, index });
+    const names = new Set([...listed.keys(), ...this.#leases.keys(), ...this.#claims.keys()]);
+    for (const name of [...names].filter(covers)) {
+      this.sawState(listed.get(name) ?? { name, state: "shared", token: 0, index });
     }
   }
 

@@ -117,3 +117,34 @@ for (const [olderName, newerName, expected] of [
     });
   }
 }
+
+const cooling = { ...state(9), state: "cooling" };
+const slot = { name: "job~1", state: "held", token: TOKEN };
+
+const signsForSlot: [keyof typeof calls, string, Answer, "held" | "lost"][] = [
+  ["get", "a free lease", { body: state(9) }, "lost"],
+  ["get", "a free lease at the index of the grant", { body: state(TOKEN) }, "lost"],
+  ["get", "a lock delay", { body: cooling }, "lost"],
+  ["get", "a shared lease", { body: { ...state(9), state: "shared" } }, "held"],
+  ["get", "the time before the grant", { body: state(TOKEN - 1) }, "held"],
+  ["observe", "a free lease", { body: state(9) }, "lost"],
+  ["list", "a lock delay on an earlier page", page(9, "job", cooling), "lost"],
+  ["list", "only the slot", page(9, "", slot), "held"],
+  ["tryAcquire", "a lock delay", problem(409, "cooling", { lease: cooling }), "lost"],
+];
+
+for (const [call, what, answer, expected] of signsForSlot) {
+  for (const delayMs of [0, 500]) {
+    test(`a slot, delayed by ${delayMs} ms, is ${expected} after ${call} has shown ${what}`, async (t) => {
+      const world = new World(t);
+      world.rule = (r) => ({ ...world.success({ ...r, body: { ...r.body, ...slot } }), delayMs });
+      const acquired = world.client.acquire("job", { slots: 2 });
+      await world.advance(10);
+      world.rule = () => answer;
+      await world.settle<unknown>(calls[call](world.client));
+      world.rule = () => undefined;
+      if (delayMs && expected === "lost") await assert.rejects(world.settle(acquired), LeaseLost);
+      else assert.equal((await world.settle(acquired)).state, expected);
+    });
+  }
+}

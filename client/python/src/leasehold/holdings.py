@@ -100,6 +100,8 @@ class Holdings:
             self.saw_grant(name, field(lease, "token", 0))
         elif state in ("free", "cooling", "shared"):
             self.saw_vacancy(name, index)
+            if state != "shared":
+                self.saw_vacancy(f"{name}~", index)
 
     def saw_event(self, kind: str, name: str, token: int, why: str) -> None:
         if kind in ("granted", "renewed"):
