@@ -138,6 +138,7 @@ export class Cluster {
     const headers = { ...request.headers, ...this.pin.headers };
     const response = await this.pin.send(server, { ...request, headers }, signal);
     const { status } = response;
+    request.onStatus?.(status);
     const identity = await this.pin.check(server, response, signal);
     this.finder.members.learn(server, response);
     if (status === 200) return { response, identity };

@@ -10,10 +10,14 @@
 //
 // Several attempts for one lease can thus be in flight, and any of them can confirm it. An attempt
 // has failed if the lease needs another one, which covers silence as well as errors.
+//
+// If a node or a proxy refuses a whole request, its leases are renewed one by one. That is part of
+// the same attempt, and a failure does not hasten the next attempt, which would split again.
 
 import * as api from "./api.js";
 import { REPORT_INTERVAL_MS } from "./cluster.js";
-import { LeaseholdError, OutcomeUnknown } from "./errors.js";
+import { LeaseholdError, LeaseLost, OutcomeUnknown } from "./errors.js";
+import { Gate } from "./gate.js";
 import type { HeldLease } from "./lease.js";
 import { count, isLoss, text } from "./response.js";
 import type { Session } from "./session.js";
@@ -26,6 +30,8 @@ const MAX_BYTES = 62 << 10;
 const BYTES_PER_RENEWAL = 40;
 /** Bounds the number of connections to a silent server if the TTL is long. */
 const MAX_ATTEMPT_MS = 10_000;
+/** Bounds the number of connections for the leases of refused requests. */
+const MAX_SINGLE_RENEWALS = 32;
 
 interface Entry {
   lease: HeldLease;
@@ -35,6 +41,8 @@ interface Entry {
   attemptedAt: number;
   /** The time from which another failure is reported. */
   reportAt: number;
+  /** Whether a single renewal is waiting for its turn or is in flight. */
+  isAlone?: boolean;
 }
 
 interface Slot {
@@ -62,8 +70,14 @@ function isFinal({ lease, attempts }: Entry): boolean {
   return attempts > 1 && lease.remainingMs < Math.max(0.3 * lease.ttlMs, 2000);
 }
 
+/** Reports whether single renewals may succeed after a status. A 401 or 429 concerns them too. */
+function refusesBatch(status: number): boolean {
+  return status >= 400 && status < 500 && status !== 401 && status !== 429;
+}
+
 export class Renewer {
   readonly #slots = new Map<number, Slot>();
+  readonly #singles = new Gate(MAX_SINGLE_RENEWALS);
 
   constructor(private readonly session: Session) {}
 
@@ -147,12 +161,19 @@ export class Renewer {
     }
     const leases = batch.map((entry) => entry.lease);
     const limit = Math.min(Math.max(...leases.map((lease) => lease.ttlMs)), MAX_ATTEMPT_MS);
+    let isSplit = false as boolean; // the compiler does not see the callback's assignment
+    // The split does not wait for the end of the call, because another server may be silent.
+    const onStatus = (status: number) => {
+      if (isSplit || !refusesBatch(status)) return;
+      isSplit = true;
+      for (const entry of batch) void this.#renewAlone(entry);
+    };
     try {
       const deadline = begun + Math.min(...leases.map((lease) => lease.remainingMs));
       const repeatAt = Math.max(...batch.map((entry) => entry.slot?.time ?? begun));
       const renewal = { deadline, repeatAt, isFinal: batch.some(isFinal) };
       const call = { signal: closing, until: begun + limit, renewal };
-      const reply = await cluster.callNow(call, api.renewMany(holder, leases));
+      const reply = await cluster.callNow(call, { ...api.renewMany(holder, leases), onStatus });
       batch.forEach((entry, i) => {
         const { renewed, ttl_ms, code, detail } = reply.value.results[i] ?? {};
         if (renewed === true && count(ttl_ms)) {
@@ -169,8 +190,30 @@ export class Renewer {
       for (const entry of batch.filter(isLatest)) {
         const { lease } = entry;
         lease.trouble = error as Error;
+        if (isSplit) continue;
         this.#schedule(entry, now() + Math.min(pause, lease.ttlMs / 20, lease.remainingMs / 3));
       }
+    }
+  }
+
+  /** Renews one lease of a refused request. It uses /v1/renew, since a proxy may refuse the path. */
+  async #renewAlone(entry: Entry): Promise<void> {
+    const { cluster, closing } = this.session;
+    const { lease } = entry;
+    if (entry.isAlone) return;
+    entry.isAlone = true;
+    try {
+      using _permit = await this.#singles.enter(lease.signal, Infinity);
+      if (lease.signal.aborted || entry.attempts === 0) return;
+      const until = now() + Math.min(lease.ttlMs / 3, MAX_ATTEMPT_MS); // leaves time for a retry
+      const renewal = { deadline: now() + lease.remainingMs, repeatAt: until, isFinal: false };
+      const reply = await cluster.callNow({ signal: closing, until, renewal }, api.renew(lease));
+      lease.confirm(reply.sentAt, reply.value.ttlMs, reply.value.index);
+    } catch (error) {
+      if (error instanceof LeaseLost) lease.lose(error.code, error.message);
+      else if (entry.attempts > 0) lease.trouble = error as Error;
+    } finally {
+      entry.isAlone = false;
     }
   }
 }

@@ -108,6 +108,10 @@ class Response:
 class Unserved(Failure):
     """A proxy or a node of the cluster has responded, but has not served the request."""
 
+    def __init__(self, why: str, status: int = 0) -> None:
+        super().__init__(why)
+        self.status = status
+
 
 class Retry(Unserved):
     """The server is the right one, but the request must be sent to it again after a pause."""
@@ -149,7 +153,7 @@ class Link:
         if status == 200 and not request.fits(body):
             raise Failure("the response has the status 200, but does not fit the request")
         if status not in (200, 307) and not (field(body, "code", "") and status >= 400):
-            raise Unserved(f"the response with the status {status} is not from leasehold")
+            raise Unserved(f"the response with the status {status} is not from leasehold", status)
         if status != 200:
             request.unanswered -= 1
         location, term = incoming.headers.get("location", ""), incoming.headers.get("x-leasehold-term", "")
@@ -262,7 +266,7 @@ class Link:
             # A node that has not joined a cluster applies nothing. A proxy may have passed the request on.
             why = f"the response with the status {status} names no leasehold cluster"
             if "x-leasehold-node" not in incoming.headers:
-                raise Unserved(why)
+                raise Unserved(why, status)
             request.unanswered -= 1
             raise Failure(why)
         if not self.identity.cluster:

@@ -11,18 +11,25 @@ while later ones are sent, and each confirms the grants from the time at which i
 A grant that ends while it is in a batch ignores the confirmation and is not scheduled again.
 Every confirmation must be followed by `schedule`, because it moves the deadline.
 If an interrupt has prevented the release of a grant, the grant leaves this cycle and is lost at its deadline.
+
+A refusal may concern only the size of the request, its path or one of its names. So the grants of a refused batch
+are also renewed alone, while the batch is retried, because another server may accept it. These races are possible:
+
+* A grant is confirmed alone first. It leaves the batch, but an attempt in flight may confirm it again.
+* The batch gets its result first. Its single renewals are cancelled.
+* A grant is refused alone too. It stays in the batch, and gives up its turn, so that it cannot starve the others.
 """
 
 import asyncio
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from .cluster import LATE_AFTER, Attempt, Cluster, Search
-from .errors import LOSS_CODES, Failure, Unavailable, field
-from .exchange import ATTEMPT_TIMEOUT, Request, Response
+from .errors import LOSS_CODES, OutcomeUnknown, Unavailable, field
+from .exchange import ATTEMPT_TIMEOUT, Request, Response, Unserved
 from .lease import End, Grant, State, post
 from .tasks import now
 
@@ -30,6 +37,8 @@ MAX_IN_FLIGHT = 30.0  # how long an attempt stays open, if the deadline is even 
 MIN_REPEAT_AFTER = 0.02  # one grant that is about to end must not make its batch spin
 MAX_BATCH = 512
 MAX_BATCH_BYTES = 62 << 10  # a body may have 64 KiB, including the holder
+MAX_SINGLE_RENEWALS = 24  # at a time; below transport.MAX_IDLE, so that they and the batches reuse connections
+REFUSALS = frozenset(range(400, 500)) - {401, 429}  # an unknown key or a rate limit would refuse single renewals too
 RENEWAL_BYTES = len('{"name":"","token":18446744073709551615},')
 UNRELEASED = "an interrupt has ended its use and prevented its release"
 
@@ -37,9 +46,11 @@ UNRELEASED = "an interrupt has ended its use and prevented its release"
 class Renewer:
     """Keeps grants alive. Only the background thread uses this class."""
 
-    def __init__(self, cluster: Cluster, holder: str) -> None:
+    def __init__(self, cluster: Cluster, holder: str, renewal: Callable[[str, int], Request]) -> None:
         self._cluster = cluster
         self._holder = holder
+        self._renewal = renewal
+        self._turns = asyncio.Semaphore(MAX_SINGLE_RENEWALS)
         self._timers: dict[Grant, list[asyncio.TimerHandle]] = {}
         self._due: list[Grant] = []
         self._renewing: set[Grant] = set()  # the grants that are due or in a batch
@@ -84,7 +95,9 @@ class Renewer:
         for batch in batches(due):
             self._cluster.tasks.spawn(self._renew(batch))
 
-    async def _renew(self, batch: list[Grant]) -> None:
+    async def _renew(self, grants: list[Grant]) -> None:
+        batch, refused = grants.copy(), asyncio.Event()
+
         def on_trouble(why: str) -> None:
             for grant in batch:
                 grant.renewal_failure = why
@@ -94,30 +107,79 @@ class Renewer:
         request.patience = partial(_patience, batch)
         report = asyncio.get_running_loop().call_later(min(request.patience(), ATTEMPT_TIMEOUT), self._report, batch)
         deadline = max(grant.deadline for grant in batch)
+        split = self._cluster.tasks.spawn(self._split(batch, refused))
         with suppress(Unavailable):
-            await Search(self._cluster, request, deadline, partial(self._attempt, batch)).run()
+            await Search(self._cluster, request, deadline, partial(self._attempt, batch, refused)).run()
+        split.cancel()
         report.cancel()
-        for grant in batch:
-            self._renewing.discard(grant)
+        self._renewing.difference_update(batch)
+        batch.clear()  # a single renewal may finish before its cancellation arrives
+        for grant in grants:
             self.schedule(grant)
 
+    async def _split(self, batch: list[Grant], refused: asyncio.Event) -> None:
+        """Renew each grant alone after a refusal. The pause bounds the load if the grants are refused alone too."""
+        while await refused.wait():
+            async with asyncio.TaskGroup() as group:
+                for grant in batch:
+                    group.create_task(self._renew_alone(grant, batch))
+            await asyncio.sleep(2 * _patience(batch))
+            refused.clear()
+
+    async def _renew_alone(self, grant: Grant, batch: list[Grant]) -> None:
+        request = self._renewal(grant.name, grant.token)
+        request.patience = partial(_patience, [grant])
+
+        def give_up() -> None:
+            raise Unavailable("the grant is refused alone too")
+
+        async def exchange(attempt: Attempt) -> Response:
+            if grant.ended() or not grant.in_use():
+                raise Unavailable("the grant is no longer renewed")
+            return await self._exchange(attempt, request, MAX_IN_FLIGHT, on_refusal=give_up)
+
+        with suppress(Unavailable, OutcomeUnknown):
+            async with self._turns:
+                response = await Search(self._cluster, request, grant.deadline, exchange).run()
+            if response.code in LOSS_CODES:
+                grant.end(End(State.LOST, field(response.body, "detail", response.code), response.code))
+            elif grant in batch:
+                grant.confirm(response.sent_at, response.body["ttl_ms"] / 1000, field(response.body, "index", 0))
+                batch.remove(grant)
+                self._renewing.remove(grant)
+                self.schedule(grant)
+
     def _report(self, failed: list[Grant]) -> None:
+        if not failed:
+            return
         why = failed[0].renewal_failure or "no response"
         self._cluster.warn(f"retrying the renewal of {len(failed)} lease(s), such as {failed[0].name}: {why}")
 
-    async def _attempt(self, members: list[Grant], attempt: Attempt) -> Response:
+    async def _attempt(self, members: list[Grant], refused: asyncio.Event, attempt: Attempt) -> Response:
         batch = [grant for grant in members if not grant.ended() and grant.in_use()]
         if not batch:
             raise Unavailable("no grant is left to renew")
         renewals = [{"name": grant.name, "token": grant.token} for grant in batch]
         request = Request("/v1/renew-many", {"holder": self._holder, "renewals": renewals}, partial(_fits, batch))
         limit = min(max(grant.deadline for grant in batch) - now(), MAX_IN_FLIGHT)
-        response = await self._cluster.link.exchange(attempt.url, request, limit)
-        if response.status not in (200, 307):  # for example an unknown key, which says nothing about the grants
-            raise Failure(field(response.body, "detail", response.code))
-        if response.status == 200 and (failed := _apply(batch, response)):
-            self._report(failed)
+        response = await self._exchange(attempt, request, limit, on_refusal=refused.set)
+        if response.status == 200:
+            self._report(_apply(batch, response))
         return response
+
+    async def _exchange(
+        self, attempt: Attempt, request: Request, limit: float, on_refusal: Callable[[], None]
+    ) -> Response:
+        """Send a renewal once. Raise Failure if the response says nothing about the grants, as for an unknown key."""
+        try:
+            response = await self._cluster.link.exchange(attempt.url, request, limit)
+            if response.status in (200, 307) or response.code in LOSS_CODES:
+                return response
+            raise Unserved(field(response.body, "detail", response.code), response.status)
+        except Unserved as failure:
+            if failure.status in REFUSALS:
+                on_refusal()
+            raise
 
 
 def batches(grants: list[Grant]) -> Iterator[list[Grant]]:

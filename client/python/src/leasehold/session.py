@@ -47,7 +47,7 @@ class Session:
         self.blocks: dict[Grant, int | None] = {}  # each block adds its thread; `start_release` removes it
         self._block_ended = asyncio.Event()
         self._closed = False
-        self._renewer = Renewer(self.cluster, holder)
+        self._renewer = Renewer(self.cluster, holder, self.renewal)
 
     def keep(self, grant: Grant) -> None:
         """Renew a new grant from now on. Raise LeaseLost if it has already ended."""

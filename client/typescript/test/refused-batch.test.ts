@@ -1,0 +1,99 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Lease } from "../src/index.js";
+import { always, type Answer, problem, type Sent, World } from "./fake.js";
+
+const forbidden = problem(403, "forbidden");
+
+function proxyError(status: number): Answer {
+  return { status, body: "an error page", headers: { "x-leasehold-cluster": undefined } };
+}
+
+function acquireAll(world: World, prefix: string, count: number): Promise<Lease[]> {
+  const names = Array.from({ length: count }, (_, i) => `${prefix}/${i}`);
+  return world.settle(Promise.all(names.map((name) => world.client.acquire(name))));
+}
+
+function statesOf(leases: Lease[]): string[] {
+  return [...new Set(leases.map(({ state }) => state))];
+}
+
+function namesOldLease({ body }: Sent): boolean {
+  return JSON.stringify(body).includes("old/");
+}
+
+for (const delayMs of [0, 200]) {
+  test(`forbidden leases do not end the others if a response takes ${delayMs} ms`, async (t) => {
+    const world = new World(t);
+    const excluded = await acquireAll(world, "old", 400);
+    const covered = await acquireAll(world, "new", 10);
+    world.rule = (r) => ({ ...(namesOldLease(r) ? forbidden : world.success(r)), delayMs });
+    await world.advance(12_000);
+    assert.deepEqual([statesOf(excluded), statesOf(covered)], [["lost"], ["held"]]);
+    const singles = world.of("renew").length;
+    await world.advance(10_000);
+    assert.equal(world.of("renew").length, singles, "the remaining leases share requests again");
+  });
+}
+
+for (const status of [403, 404, 413]) {
+  for (const count of [1, 3]) {
+    test(`${count} leases survive a proxy that responds to renew-many with ${status}`, async (t) => {
+      const world = new World(t, { servers: "proxy:1" });
+      const leases = await acquireAll(world, "job", count);
+      world.rule = always("renew-many", proxyError(status));
+      await world.advance(30_000);
+      assert.deepEqual(statesOf(leases), ["held"]);
+      assert.equal(world.of("renew").length, count * world.of("renew-many").length);
+      assert.deepEqual(world.reports, []);
+    });
+  }
+}
+
+test("a silent server does not hide that a proxy has refused a batch", async (t) => {
+  const world = new World(t, { servers: "a:1,b:1" });
+  const leases = await acquireAll(world, "job", 3);
+  world.rule = (r) => (r.host === "b" ? "silence" : always("renew-many", proxyError(413))(r));
+  await world.advance(30_000);
+  assert.deepEqual(statesOf(leases), ["held"]);
+});
+
+for (const answer of [problem(401, "unauthenticated"), problem(429, "quota"), proxyError(500)]) {
+  test(`a batch is not split after the status ${answer.status ?? 0}`, async (t) => {
+    const world = new World(t);
+    await acquireAll(world, "job", 3);
+    world.rule = always("renew-many", answer);
+    await world.advance(10_000);
+    assert.equal(world.of("renew").length, 0);
+  });
+}
+
+test("at most 32 single renewals are in flight, however often the batch is refused", async (t) => {
+  const world = new World(t, { servers: "a:1" });
+  await acquireAll(world, "job", 100);
+  world.rule = ({ op }) => (op === "renew" ? "silence" : forbidden);
+  await world.advance(6500);
+  assert.ok(world.of("renew-many").length > 1);
+  assert.equal(world.of("renew").length, 32);
+});
+
+test("a key that covers nothing causes few attempts, and is named in the loss", async (t) => {
+  const world = new World(t);
+  const leases = await acquireAll(world, "job", 10);
+  world.rule = () => forbidden;
+  await world.advance(20_000);
+  const attempts = world.of("renew").length / leases.length;
+  assert.ok(attempts > 1 && attempts <= 12, `each lease had ${attempts} single renewals`);
+  for (const lease of leases) assert.throws(() => lease.check(), /the detail of forbidden/);
+});
+
+test("a single renewal that is refused as lost ends only its lease", async (t) => {
+  const world = new World(t);
+  const leases = await acquireAll(world, "job", 2);
+  world.rule = ({ op, body }) => {
+    if (op === "renew-many") return proxyError(413);
+    return body.name === "job/0" ? problem(410, "lease_lost") : undefined;
+  };
+  await world.advance(3400);
+  assert.deepEqual(statesOf(leases), ["lost", "held"]);
+});
