@@ -35,8 +35,8 @@ value, and then a new line for every change. While slots of the lease are in use
 ` + supervisionHelp + `
 
 If COMMAND exits with a code other than 0, elect exits with that code. It exits with 75 if
-it has waited for the lease longer than --wait. Codes 125 and above are the same as for
-exec.`,
+a server reports that the lease is still taken after --wait. If no server responds at that
+time, elect campaigns again with a new wait. Codes 125 and above are the same as for exec.`,
 		Flags: slices.Concat([]urfave.Flag{
 			&urfave.BoolFlag{Name: "observe", Destination: &f.observe, Usage: "print the holder whenever it changes, and run no command"},
 		}, f.slots.flags(), f.flags("no limit")),

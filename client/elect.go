@@ -42,7 +42,9 @@ const minTerm = time.Second
 // and when ctx ends, in which case it returns the cause of ctx. If lead returns an error of its own
 // after ctx has ended, the result wraps both that error and the cause.
 //
-// A Wait in the options limits each campaign. When it runs out, Elect returns [ErrWaitTimeout].
+// A Wait in the options limits each campaign. If a server reports that it has run out, Elect returns
+// [ErrWaitTimeout]. If no server responds at that time, Elect campaigns again with a new Wait.
+//
 // Reclaim applies only until the first term. Otherwise, a process that was replaced but still runs
 // would take the lease back from its successor.
 func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead func(context.Context, *Lease) error) error {

@@ -11,8 +11,9 @@ The client has these limits:
 * No lease is released at exit, because daemon threads may still be working under it. A client that the
   program has dropped stops once it holds no lease.
 * At most 32 releases and 32 other calls are sent at a time. In addition, each call with a `wait`, and each
-  `watch` or `observe`, has its own connection. Thousands of such calls can exhaust the file descriptors and
-  delay renewals.
+  `watch` or `observe`, has its own connection, which takes a file descriptor. If the process runs out of
+  descriptors, renewals cannot open a connection, and the program can lose leases that it holds. With a limit
+  of 256, a few hundred such calls are enough, so keep the limit (`ulimit -n`) well above their number.
 * A forked child never renews or releases the leases of its parent. It acquires its own leases under a new
   holder name, unless `holder` is set. Python 3.12 and later warn about a fork in a process with threads, so
   fork before the client's first call if you can. A client cannot be pickled, so each worker of
