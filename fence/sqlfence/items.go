@@ -146,8 +146,9 @@ func (t Items[K]) Extend(ctx context.Context, q Querier, item Item[K], ttl time.
 	}
 	until := time.Now().Add(ttl)
 	err := t.change(ctx, q, item, "lease_until = "+t.Dialect.timeAfter(4), millis(ttl))
+	_, lost := err.(*ItemError) // a driver's error may wrap the cause of ctx, such as the loss of another item
 	switch {
-	case errors.Is(err, ErrItemLost):
+	case lost:
 		item.Until = time.Time{}
 	case err == nil, until.Before(item.Until):
 		item.Until = until

@@ -3,6 +3,7 @@ package sqlfence_test
 import (
 	"database/sql/driver"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +45,15 @@ func TestItems_Extend_KeepsTheClaimAfterAnError(t *testing.T) {
 	item, err = items.Extend(t.Context(), db, claim, time.Minute)
 	if !errors.Is(err, sqlfence.ErrItemLost) || item.Key != "x" || !item.Until.IsZero() {
 		t.Errorf("extending a lost claim returned %+v, %v; want no time left", item, err)
+	}
+}
+
+// A driver may return the cause of the context, which can be the loss of another item.
+func TestItems_Extend_LossOfAnotherItem_KeepsTheClaim(t *testing.T) {
+	db, _ := play(t, exchange{err: fmt.Errorf("canceled: %w", &sqlfence.ItemError{Table: "batch", Key: "other"})})
+	claim := sqlfence.Item[string]{Key: "x", Fence: 3, Until: time.Now().Add(time.Hour)}
+	if item, err := items.Extend(t.Context(), db, claim, 2*time.Hour); err == nil || item != claim {
+		t.Errorf("extending returned %+v, %v; want the unchanged item and an error", item, err)
 	}
 }
 
