@@ -219,6 +219,9 @@ func sendOnce[T any](ctx context.Context, api *API, server string, r request, ti
 		}
 	}
 	if o.err != nil {
+		if interrupted, ok := o.err.Cause.(callerError); ok { // a program may compare Cause with its own error
+			o.err.Cause = interrupted.error
+		}
 		return into, o.err
 	}
 	return into, decode(o.body, &into, server)

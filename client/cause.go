@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net"
@@ -27,8 +28,12 @@ func is(err, target error) bool {
 		return false
 	case interface{ Unwrap() []error }:
 		return slices.ContainsFunc(e.Unwrap(), func(inner error) bool { return is(inner, target) })
+	case interface{ Is(error) bool }:
+		if e.Is(target) {
+			return true
+		}
 	}
-	return errors.Is(err, target)
+	return err != nil && (err == target || is(errors.Unwrap(err), target))
 }
 
 // isDialError is like [is], for an error of the network that says that no connection could be opened.
@@ -56,7 +61,7 @@ func (e callerError) Unwrap() error { return e.error }
 func requestError(ctx context.Context, res response, err error) error {
 	cause := context.Cause(ctx)
 	switch {
-	case cause == io.EOF && err == nil && res.stream == nil:
+	case cause == io.EOF && err == nil && res.stream == nil && !json.Valid(res.body):
 		return callerError{cause} // the cause may have passed for the end of the body
 	case cause == nil, err == nil, cause == context.Canceled, cause == context.DeadlineExceeded:
 		return err

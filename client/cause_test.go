@@ -358,3 +358,37 @@ func TestAPI_Snapshot_CanceledWithEOF_IsNotComplete(t *testing.T) {
 		}
 	})
 }
+
+// The response is complete when the caller cancels, so the cause must not turn it into an error.
+func TestAPI_PutRegister_CanceledWithEOFAfterTheResponse_Succeeds(t *testing.T) {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	responds := transportFunc(func(*http.Request) (*http.Response, error) {
+		cancel(io.EOF)
+		body := strings.NewReader(`{"name":"r","value":"v","index":7}`)
+		return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(body)}, nil
+	})
+	api := must[*client.API](t)(client.NewAPI(client.Config{Servers: []string{"a:1"}, HTTPClient: &http.Client{Transport: responds}}))
+	defer api.Close()
+	if _, err := api.PutRegister(ctx, "r", wire.WriteRequest{Value: "v"}); err != nil {
+		t.Errorf("the write returned %v, want no error", err)
+	}
+}
+
+func TestAPI_Status_Canceled_HasTheErrorOfNetHTTPAsItsCause(t *testing.T) {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cause := errors.New("the program is stopping")
+	interrupted := transportFunc(func(*http.Request) (*http.Response, error) {
+		cancel(cause)
+		return nil, cause
+	})
+	api := must[*client.API](t)(client.NewAPI(client.Config{Servers: []string{"a:1"}, HTTPClient: &http.Client{Transport: interrupted}}))
+	defer api.Close()
+	_, err := api.Status(ctx, "a:1")
+	e, ok := errors.AsType[*client.Error](err)
+	if !ok {
+		t.Fatalf("Status returned %v, want an *Error", err)
+	}
+	if failure, ok := e.Cause.(*url.Error); !ok || failure.Err != cause {
+		t.Errorf("the Cause is %#v, want a *url.Error with the cause of the context", e.Cause)
+	}
+}

@@ -273,3 +273,28 @@ func TestLease_Release_OutlastsTheErrorsOfAProxy(t *testing.T) {
 		}
 	}
 }
+
+// An unknown outcome would make the client repeat the release in the background for the whole TTL.
+func TestLease_Release_AlwaysRefusedByAProxy_IsNotAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		proxy := func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/release" {
+				return respond(http.StatusForbidden, "<html>")(r)
+			}
+			resp, err := g.RoundTrip(r)
+			resp.Header = http.Header{clusterHeader: {"c1"}}
+			return resp, err
+		}
+		c := clientOf(t, map[string]endpoint{"a:1": proxy}, "a:1")
+		defer c.Close()
+		l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: time.Minute})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = l.Release()
+		if e, ok := errors.AsType[*Error](err); !ok || e.Status != http.StatusForbidden || isOutage(err) {
+			t.Errorf("Release returned %v, want the status 403 and neither ErrUnknown nor ErrUnavailable", err)
+		}
+	})
+}

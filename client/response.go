@@ -164,14 +164,16 @@ func (res response) classify(server string, r request) outcome {
 
 // fromOtherService returns the outcome of a response that no leasehold server would send. The sender may
 // be a proxy that has forwarded the request. That makes the outcome unknown if the request cannot be
-// repeated, or if the call is going to retry it.
+// repeated. A release is unknown only after a server error, because the client remembers such a release
+// and repeats it in the background, which is useless against a proxy that refuses every release.
 func (res response) fromOtherService(r request, e *Error) outcome {
-	if !r.notIdempotent && !r.outlastsProxy {
+	serverError := res.status >= 500
+	if isUnknown := r.notIdempotent || r.outlastsProxy && serverError; !isUnknown {
 		return outcome{response: res, verdict: notLeasehold, err: e}
 	}
 	e.mayBeForwarded = true
 	e.Detail += "; the request may or may not have taken effect"
-	if res.status >= 500 {
+	if serverError {
 		e.Code = codeUnknown // as after a node's own 500
 	}
 	return outcome{response: res, verdict: unknownEffect, err: e}

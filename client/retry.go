@@ -91,7 +91,7 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 				overloaded = o.err
 				break // the next round begins with the same server
 			}
-			if o.verdict == notLeasehold {
+			if o.verdict == notLeasehold && !r.outlastsProxy {
 				// Another service may have taken over the address. A retry is useless if that is
 				// true of all servers.
 				otherServices++
