@@ -70,10 +70,11 @@ export class Client implements AsyncDisposable {
 
   /** Is like `acquire`, but returns null if the lease is taken. */
   async tryAcquire(name: string, options: types.AcquireOptions = {}): Promise<types.Lease | null> {
+    const { signal } = fields(options); // the program may change its object meanwhile
     try {
       return await this.acquire(name, options);
     } catch (error) {
-      if (error instanceof NotAcquired && error !== options.signal?.reason) return null;
+      if (error instanceof NotAcquired && error !== fields(signal).reason) return null;
       throw error;
     }
   }
@@ -144,10 +145,11 @@ export class Client implements AsyncDisposable {
         await sleep(backoff(round), signal);
       }
     };
+    const cancel = options.signal;
     try {
-      await this.#run(options.signal, campaign);
+      await this.#run(cancel, campaign);
     } catch (error) {
-      if (!options.signal || !isCausedBy(error, options.signal)) throw error;
+      if (!cancel || !isCausedBy(error, cancel)) throw error;
     }
   }
 

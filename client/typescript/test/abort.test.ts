@@ -264,3 +264,14 @@ for (const [when, moment] of Object.entries(moments)) {
     });
   }
 }
+
+test("tryAcquire rejects with the reason although the program has reused its options", async (t) => {
+  const world = new World(t);
+  world.rule = () => "silence";
+  const cancel = new AbortController();
+  const options = { signal: cancel.signal };
+  const call = world.client.tryAcquire("job", options);
+  options.signal = new AbortController().signal;
+  cancel.abort(new leasehold.NotAcquired("held", "another lease is held"));
+  await assert.rejects(world.settle(call), (error) => error === cancel.signal.reason);
+});
