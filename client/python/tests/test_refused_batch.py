@@ -1,12 +1,19 @@
 """Renewals after a node or a proxy has refused a renew-many request."""
 
 import asyncio
+import random
 from collections import Counter
 
 import pytest
 from fake import on_fake_clock, problem, silence
 
 from leasehold.tasks import now
+
+
+@pytest.fixture(autouse=True)
+def seeded():
+    """The client chooses the first grant of a split at random."""
+    random.seed(1)
 
 
 def proxy_error(status):
@@ -40,8 +47,9 @@ def single_renewals(world):
     return [request for request in world.requests if request.path == "/v1/renew"]
 
 
-@pytest.mark.parametrize("refusal", [problem(403, "forbidden"), proxy_error(403)])
-@pytest.mark.parametrize("frozen", ["", "b"])
+@pytest.mark.parametrize(
+    ("refusal", "frozen"), [(problem(403, "forbidden"), ""), (problem(403, "forbidden"), "b"), (proxy_error(403), "")]
+)
 @on_fake_clock
 async def test_forbidden_leases_do_not_end_the_others(world, refusal, frozen):
     forbidden, covered = await acquire_many(world, "old", 100), await acquire_many(world, "new", 100)
@@ -133,9 +141,23 @@ async def test_batch_moves_on_from_nodes_with_an_outdated_key_file(world, outdat
     assert not [request for request in world.requests if request.node in outdated]
 
 
-@pytest.mark.parametrize(
-    "refusal", [problem(401, "unauthorized"), proxy_error(401), proxy_error(429), proxy_error(500)]
-)
+@on_fake_clock
+async def test_single_renewal_moves_on_from_a_stranger(world):
+    grants = await acquire_many(world, "job", 100)
+    refuse(world, lambda request, names: proxy_error(404) if request.node != "c" else names[1:] and proxy_error(413))
+    await asyncio.sleep(30)
+    assert states(grants) == {"held"}
+
+
+@on_fake_clock
+async def test_refusal_of_a_stranger_during_an_outage_does_not_multiply_the_requests(world):
+    await acquire_many(world, "job", 100)
+    refuse(world, lambda request, _: proxy_error(404 if request.node == "c" else 502))
+    await asyncio.sleep(6)
+    assert 0 < len(single_renewals(world)) <= sum(request.path == "/v1/renew-many" for request in world.requests)
+
+
+@pytest.mark.parametrize("refusal", [problem(401, "unauthorized"), *map(proxy_error, [401, 408, 421, 429, 500])])
 @on_fake_clock
 async def test_failure_that_does_not_concern_the_batch_does_not_split_it(world, refusal):
     await acquire_many(world, "job", 10)

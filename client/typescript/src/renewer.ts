@@ -16,7 +16,7 @@
 
 import * as api from "./api.js";
 import { REPORT_INTERVAL_MS } from "./cluster.js";
-import { LeaseholdError, LeaseLost, OutcomeUnknown } from "./errors.js";
+import { LeaseholdError, LeaseLost, OutcomeUnknown, Unavailable } from "./errors.js";
 import { Gate } from "./gate.js";
 import type { HeldLease } from "./lease.js";
 import { count, isLoss, text } from "./response.js";
@@ -70,9 +70,9 @@ function isFinal({ lease, attempts }: Entry): boolean {
   return attempts > 1 && lease.remainingMs < Math.max(0.3 * lease.ttlMs, 2000);
 }
 
-/** Reports whether single renewals may succeed after a status. A 401 or 429 concerns them too. */
+/** Reports whether a status may concern only the size, the path or one name of a request. */
 function refusesBatch(status: number): boolean {
-  return status >= 400 && status < 500 && status !== 401 && status !== 429;
+  return status >= 400 && status < 500 && ![401, 408, 421, 429].includes(status);
 }
 
 export class Renewer {
@@ -161,12 +161,10 @@ export class Renewer {
     }
     const leases = batch.map((entry) => entry.lease);
     const limit = Math.min(Math.max(...leases.map((lease) => lease.ttlMs)), MAX_ATTEMPT_MS);
-    let isSplit = false as boolean; // the compiler does not see the callback's assignment
+    let split: Promise<boolean> | undefined;
     // The split does not wait for the end of the call, because another server may be silent.
     const onStatus = (status: number) => {
-      if (isSplit || !refusesBatch(status)) return;
-      isSplit = true;
-      for (const entry of batch) void this.#renewAlone(entry);
+      if (refusesBatch(status)) split ??= this.#split(batch);
     };
     try {
       const deadline = begun + Math.min(...leases.map((lease) => lease.remainingMs));
@@ -187,24 +185,33 @@ export class Renewer {
       });
     } catch (error) {
       const pause = backoff(Math.min(...batch.map((entry) => entry.attempts)) - 1);
+      for (const { lease } of batch.filter(isLatest)) lease.trouble = error as Error;
+      if (split && (await split)) return;
       for (const entry of batch.filter(isLatest)) {
         const { lease } = entry;
-        lease.trouble = error as Error;
-        if (isSplit) continue;
         this.#schedule(entry, now() + Math.min(pause, lease.ttlMs / 20, lease.remainingMs / 3));
       }
     }
   }
 
-  /** Renews one lease of a refused request. It uses /v1/renew, since a proxy may refuse the path. */
-  async #renewAlone(entry: Entry): Promise<void> {
+  /** Renews the leases of a refused request one by one, and reports whether it has begun to. */
+  async #split(batch: Entry[]): Promise<boolean> {
+    // One lease goes first, because the refusal may come from a stranger during an outage.
+    const first = batch[Math.floor(Math.random() * batch.length)];
+    if (!first || !(await this.#renewAlone(first))) return false;
+    for (const entry of batch) if (entry !== first) void this.#renewAlone(entry);
+    return true;
+  }
+
+  /** Returns false after an outage. It uses /v1/renew, since a proxy may refuse the other path. */
+  async #renewAlone(entry: Entry): Promise<boolean> {
     const { cluster, closing } = this.session;
     const { lease } = entry;
-    if (entry.isAlone) return;
+    if (entry.isAlone) return true;
     entry.isAlone = true;
     try {
       using _permit = await this.#singles.enter(lease.signal, Infinity);
-      if (lease.signal.aborted || entry.attempts === 0) return;
+      if (lease.signal.aborted || entry.attempts === 0) return true;
       const until = now() + Math.min(lease.ttlMs / 3, MAX_ATTEMPT_MS); // leaves time for a retry
       const renewal = { deadline: now() + lease.remainingMs, repeatAt: until, isFinal: false };
       const reply = await cluster.callNow({ signal: closing, until, renewal }, api.renew(lease));
@@ -212,8 +219,10 @@ export class Renewer {
     } catch (error) {
       if (error instanceof LeaseLost) lease.lose(error.code, error.message);
       else if (entry.attempts > 0) lease.trouble = error as Error;
+      if (error instanceof Unavailable || error instanceof OutcomeUnknown) return false;
     } finally {
       entry.isAlone = false;
     }
+    return true;
   }
 }

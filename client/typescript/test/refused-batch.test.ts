@@ -58,7 +58,25 @@ test("a silent server does not hide that a proxy has refused a batch", async (t)
   assert.deepEqual(statesOf(leases), ["held"]);
 });
 
-for (const answer of [problem(401, "unauthenticated"), problem(429, "quota"), proxyError(500)]) {
+test("a stranger's refusal during an outage does not multiply the requests", async (t) => {
+  const world = new World(t);
+  const leases = await acquireAll(world, "job", 100);
+  await world.advance(3000);
+  world.rule = ({ host }) => (host === "c" ? proxyError(404) : problem(503, "no_leader"));
+  await world.advance(2500);
+  assert.ok(world.of("renew").length <= world.of("renew-many").length);
+  world.rule = ({ host }) => (host === "c" ? proxyError(404) : undefined);
+  await world.advance(20_000);
+  assert.deepEqual(statesOf(leases), ["held"]);
+});
+
+for (const answer of [
+  problem(401, "unauthenticated"),
+  problem(408, "timeout"),
+  problem(421, "wrong_cluster"),
+  problem(429, "quota"),
+  proxyError(500),
+]) {
   test(`a batch is not split after the status ${answer.status ?? 0}`, async (t) => {
     const world = new World(t);
     await acquireAll(world, "job", 3);
@@ -71,10 +89,11 @@ for (const answer of [problem(401, "unauthenticated"), problem(429, "quota"), pr
 test("at most 32 single renewals are in flight, however often the batch is refused", async (t) => {
   const world = new World(t, { servers: "a:1" });
   await acquireAll(world, "job", 100);
-  world.rule = ({ op }) => (op === "renew" ? "silence" : forbidden);
+  const isFirst = (request: Sent) => request === world.of("renew")[0];
+  world.rule = (r) => (r.op === "renew" && !isFirst(r) ? "silence" : forbidden);
   await world.advance(6500);
   assert.ok(world.of("renew-many").length > 1);
-  assert.equal(world.of("renew").length, 32);
+  assert.equal(world.of("renew").length, 1 + 32);
 });
 
 test("a key that covers nothing causes few attempts, and is named in the loss", async (t) => {

@@ -17,18 +17,19 @@ are also renewed alone, while the batch is retried, because another server may a
 
 * A grant is confirmed alone first. It leaves the batch, but an attempt in flight may confirm it again.
 * The batch gets its result first. Its single renewals are cancelled.
-* A grant is refused alone too. It stays in the batch, and gives up its turn, so that it cannot starve the others.
+* A grant fails alone too. It stays in the batch, and gives up its turn, so that it cannot starve the others.
 """
 
 import asyncio
 import math
+import random
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from .cluster import LATE_AFTER, Attempt, Cluster, Search
-from .errors import LOSS_CODES, OutcomeUnknown, Unavailable, field
+from .errors import LOSS_CODES, Failure, LeaseholdError, OutcomeUnknown, Unavailable, field, refusal
 from .exchange import ATTEMPT_TIMEOUT, Request, Response, Unserved
 from .lease import End, Grant, State, post
 from .tasks import now
@@ -38,7 +39,7 @@ MIN_REPEAT_AFTER = 0.02  # one grant that is about to end must not make its batc
 MAX_BATCH = 512
 MAX_BATCH_BYTES = 62 << 10  # a body may have 64 KiB, including the holder
 MAX_SINGLE_RENEWALS = 24  # at a time; below transport.MAX_IDLE, so that they and the batches reuse connections
-REFUSALS = frozenset(range(400, 500)) - {401, 429}  # an unknown key or a rate limit would refuse single renewals too
+REFUSALS = frozenset(range(400, 500)) - {401, 408, 421, 429}  # those four say nothing about the batch
 RENEWAL_BYTES = len('{"name":"","token":18446744073709551615},')
 UNRELEASED = "an interrupt has ended its use and prevented its release"
 
@@ -120,34 +121,46 @@ class Renewer:
     async def _split(self, batch: list[Grant], refused: asyncio.Event) -> None:
         """Renew each grant alone after a refusal. The pause bounds the load if the grants are refused alone too."""
         while await refused.wait():
-            async with asyncio.TaskGroup() as group:
-                for grant in batch:
-                    group.create_task(self._renew_alone(grant, batch))
-            await asyncio.sleep(2 * _patience(batch))
+            held = [grant for grant in batch if not grant.ended()]
+            # One grant goes first, because the refusal may come from a stranger while the cluster is unavailable.
+            if held and await self._renew_alone(random.choice(held), batch):
+                async with asyncio.TaskGroup() as group:
+                    for grant in batch:
+                        group.create_task(self._renew_alone(grant, batch))
+                await asyncio.sleep(2 * _patience(batch))
             refused.clear()
 
-    async def _renew_alone(self, grant: Grant, batch: list[Grant]) -> None:
+    async def _renew_alone(self, grant: Grant, batch: list[Grant]) -> bool:
+        """Try each server once, and report whether the cluster has responded."""
         request = self._renewal(grant.name, grant.token)
         request.patience = partial(_patience, [grant])
 
-        def give_up() -> None:
-            raise Unavailable("the grant is refused alone too")
-
         async def exchange(attempt: Attempt) -> Response:
-            if grant.ended() or not grant.in_use():
-                raise Unavailable("the grant is no longer renewed")
-            return await self._exchange(attempt, request, MAX_IN_FLIGHT, on_refusal=give_up)
+            if search.round > 0 or grant.ended() or not grant.in_use():
+                raise Unavailable("the grant is not renewed alone")
+            response = await self._cluster.link.exchange(attempt.url, request, MAX_IN_FLIGHT)
+            if response.status in (401, 429):  # another node may accept it
+                raise Failure(response.code)
+            if response.status not in (200, 307):  # a search would prefer a server whose response is returned
+                raise refusal(response.status, response.body)
+            return response
 
-        with suppress(Unavailable, OutcomeUnknown):
+        try:
             async with self._turns:
-                response = await Search(self._cluster, request, grant.deadline, exchange).run()
-            if response.code in LOSS_CODES:
-                grant.end(End(State.LOST, field(response.body, "detail", response.code), response.code))
-            elif grant in batch:
-                grant.confirm(response.sent_at, response.body["ttl_ms"] / 1000, field(response.body, "index", 0))
-                batch.remove(grant)
-                self._renewing.remove(grant)
-                self.schedule(grant)
+                search = Search(self._cluster, request, grant.deadline, exchange)
+                response = await search.run()
+        except (Unavailable, OutcomeUnknown):
+            return False
+        except LeaseholdError as error:
+            if error.code in LOSS_CODES:
+                grant.end(End(State.LOST, str(error), error.code))
+            return True
+        if grant in batch:
+            grant.confirm(response.sent_at, response.body["ttl_ms"] / 1000, field(response.body, "index", 0))
+            batch.remove(grant)
+            self._renewing.remove(grant)
+            self.schedule(grant)
+        return True
 
     def _report(self, failed: list[Grant]) -> None:
         if not failed:
@@ -162,24 +175,17 @@ class Renewer:
         renewals = [{"name": grant.name, "token": grant.token} for grant in batch]
         request = Request("/v1/renew-many", {"holder": self._holder, "renewals": renewals}, partial(_fits, batch))
         limit = min(max(grant.deadline for grant in batch) - now(), MAX_IN_FLIGHT)
-        response = await self._exchange(attempt, request, limit, on_refusal=refused.set)
+        try:
+            response = await self._cluster.link.exchange(attempt.url, request, limit)
+            if response.status not in (200, 307):  # for example an unknown key, which says nothing about the grants
+                raise Unserved(field(response.body, "detail", response.code), response.status)
+        except Unserved as failure:
+            if failure.status in REFUSALS:
+                refused.set()
+            raise
         if response.status == 200:
             self._report(_apply(batch, response))
         return response
-
-    async def _exchange(
-        self, attempt: Attempt, request: Request, limit: float, on_refusal: Callable[[], None]
-    ) -> Response:
-        """Send a renewal once. Raise Failure if the response says nothing about the grants, as for an unknown key."""
-        try:
-            response = await self._cluster.link.exchange(attempt.url, request, limit)
-            if response.status in (200, 307) or response.code in LOSS_CODES:
-                return response
-            raise Unserved(field(response.body, "detail", response.code), response.status)
-        except Unserved as failure:
-            if failure.status in REFUSALS:
-                on_refusal()
-            raise
 
 
 def batches(grants: list[Grant]) -> Iterator[list[Grant]]:
