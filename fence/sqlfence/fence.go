@@ -3,7 +3,6 @@ package sqlfence
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"math"
 
@@ -78,7 +77,7 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 	}
 	var accepted int64
 	err := tx.QueryRowContext(ctx, f.checkStatement(), resource, int64(token), f.ClusterID).Scan(&accepted)
-	if errors.Is(err, sql.ErrNoRows) {
+	if err == sql.ErrNoRows { // a wrapped ErrNoRows may be the cause of ctx
 		// The mark cannot have changed, because the statement that refused the token has locked the row.
 		if refusal := f.compare(ctx, tx, resource, token); refusal != nil && refusal != errBehind {
 			return refusal

@@ -195,7 +195,7 @@ func (t Items[K]) change(ctx context.Context, q Querier, item Item[K], set strin
 	}
 	e := &ItemError{Table: t.Table, Key: item.Key, Fence: item.Fence}
 	err = q.QueryRowContext(ctx, t.selectState(), item.Key).Scan(&e.Now, &e.Owner, &e.Done)
-	if err != nil && !errors.Is(err, sql.ErrNoRows) {
+	if err != nil && err != sql.ErrNoRows { // a wrapped ErrNoRows may be the cause of ctx
 		return wrapRetryable(err)
 	}
 	if e.Now == item.Fence && item.owner.Valid && e.Owner != item.owner.String {

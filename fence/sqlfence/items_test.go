@@ -1,6 +1,7 @@
 package sqlfence_test
 
 import (
+	"database/sql"
 	"database/sql/driver"
 	"errors"
 	"fmt"
@@ -54,6 +55,14 @@ func TestItems_Extend_LossOfAnotherItem_KeepsTheClaim(t *testing.T) {
 	claim := sqlfence.Item[string]{Key: "x", Fence: 3, Until: time.Now().Add(time.Hour)}
 	if item, err := items.Extend(t.Context(), db, claim, 2*time.Hour); err == nil || item != claim {
 		t.Errorf("extending returned %+v, %v; want the unchanged item and an error", item, err)
+	}
+}
+
+func TestItems_Complete_CanceledWithErrNoRows_DoesNotReportADeletedRow(t *testing.T) {
+	db, _ := play(t, exchange{n: 0}, exchange{err: fmt.Errorf("canceled: %w", sql.ErrNoRows)})
+	err := items.Complete(t.Context(), db, sqlfence.Item[string]{Key: "x", Fence: 3})
+	if _, isItemError := errors.AsType[*sqlfence.ItemError](err); err == nil || isItemError {
+		t.Errorf("completing returned %v, want the error of the driver", err)
 	}
 }
 

@@ -77,7 +77,7 @@ func (f Fence) compare(ctx context.Context, tx *sql.Tx, resource string, token u
 	query := "SELECT token, cluster_id FROM " + f.table() + " WHERE resource = " + f.Dialect.arg(1)
 	err := tx.QueryRowContext(ctx, query, resource).Scan(&highest, &pinned)
 	switch {
-	case errors.Is(err, sql.ErrNoRows):
+	case err == sql.ErrNoRows: // a wrapped ErrNoRows may be the cause of ctx
 		return errBehind
 	case err != nil:
 		return wrapRetryable(fmt.Errorf("sqlfence: read the mark: %w", err))
