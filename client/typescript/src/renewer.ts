@@ -197,6 +197,7 @@ export class Renewer {
   /** Renews the leases of a refused request one by one, and reports whether it has begun to. */
   async #split(batch: Entry[]): Promise<boolean> {
     // One lease goes first, because the refusal may come from a stranger during an outage.
+    // The choice is random, because a proxy's refusal of one name looks the same.
     const first = batch[Math.floor(Math.random() * batch.length)];
     if (!first || !(await this.#renewAlone(first))) return false;
     for (const entry of batch) if (entry !== first) void this.#renewAlone(entry);

@@ -123,6 +123,7 @@ class Renewer:
         while await refused.wait():
             held = [grant for grant in batch if not grant.ended()]
             # One grant goes first, because the refusal may come from a stranger while the cluster is unavailable.
+            # The choice is random, because a proxy's refusal of one name looks the same.
             if held and await self._renew_alone(random.choice(held), batch):
                 async with asyncio.TaskGroup() as group:
                     for grant in batch:
