@@ -49,7 +49,7 @@ var mistakes = []struct {
 	},
 	{
 		"holds a lease until its release is confirmed", "unconfirmed-release", "before you send its release",
-		"state.go", "\tcase errors.Is(l.endCause, ErrReleased):", "\tcase l.releaseErr != nil:\nreturn Held\ncase errors.Is(l.endCause, ErrReleased):",
+		"state.go", "\tcase is(l.endCause, ErrReleased):", "\tcase l.releaseErr != nil:\nreturn Held\ncase is(l.endCause, ErrReleased):",
 	},
 	{
 		"believes any grant", "false-grant", "Believe a 200 only if",
