@@ -14,6 +14,8 @@ type exchange struct {
 	rows [][]driver.Value // the result of a query
 	n    int64            // number of rows that a statement has changed
 	err  error
+	// cancel, if set, cancels the context of the statement with err as the cause.
+	cancel context.CancelCauseFunc
 }
 
 // script is a fake driver that returns prepared responses in order, and records its calls. The tests
@@ -35,6 +37,9 @@ func (s *script) next(query string, args []driver.NamedValue) (exchange, error) 
 	}
 	response := s.responses[0]
 	s.responses = s.responses[1:]
+	if response.cancel != nil {
+		response.cancel(response.err)
+	}
 	return response, response.err
 }
 

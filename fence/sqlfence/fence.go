@@ -77,14 +77,14 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 	}
 	var accepted int64
 	err := tx.QueryRowContext(ctx, f.checkStatement(), resource, int64(token), f.ClusterID).Scan(&accepted)
-	if err == sql.ErrNoRows { // a wrapped ErrNoRows may be the cause of ctx
+	if isNoRows(ctx, err) {
 		// The mark cannot have changed, because the statement that refused the token has locked the row.
 		if refusal := f.compare(ctx, tx, resource, token); refusal != nil && refusal != errBehind {
 			return refusal
 		}
 		return fmt.Errorf("sqlfence: read the mark after refusing a token: %w", err)
 	}
-	return wrapRetryable(err)
+	return wrapRetryable(ctx, err)
 }
 
 func (f Fence) validate(resource string, token uint64) error {

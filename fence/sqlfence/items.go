@@ -116,19 +116,19 @@ func (t Items[K]) Claim(ctx context.Context, q Querier, owner string, ttl time.D
 	}
 	rows, err := q.QueryContext(ctx, t.claimStatement(), args...)
 	if err != nil {
-		return nil, wrapRetryable(err)
+		return nil, wrapRetryable(ctx, err)
 	}
 	defer rows.Close()
 	var items []Item[K]
 	for rows.Next() {
 		item := Item[K]{Until: until, owner: sql.NullString{String: owner, Valid: true}}
 		if err := rows.Scan(&item.Key, &item.Fence); err != nil {
-			return nil, wrapRetryable(err)
+			return nil, wrapRetryable(ctx, err)
 		}
 		items = append(items, item)
 	}
 	if err := rows.Err(); err != nil {
-		return nil, wrapRetryable(err)
+		return nil, wrapRetryable(ctx, err)
 	}
 	return items, nil
 }
@@ -187,7 +187,7 @@ func (t Items[K]) change(ctx context.Context, q Querier, item Item[K], set strin
 	}
 	result, err := q.ExecContext(ctx, t.updateStatement(set), append([]any{item.Key, item.Fence, item.owner}, args...)...)
 	if err != nil {
-		return wrapRetryable(err)
+		return wrapRetryable(ctx, err)
 	}
 	changed, err := result.RowsAffected()
 	if err != nil || changed == 1 {
@@ -195,8 +195,8 @@ func (t Items[K]) change(ctx context.Context, q Querier, item Item[K], set strin
 	}
 	e := &ItemError{Table: t.Table, Key: item.Key, Fence: item.Fence}
 	err = q.QueryRowContext(ctx, t.selectState(), item.Key).Scan(&e.Now, &e.Owner, &e.Done)
-	if err != nil && err != sql.ErrNoRows { // a wrapped ErrNoRows may be the cause of ctx
-		return wrapRetryable(err)
+	if err != nil && !isNoRows(ctx, err) {
+		return wrapRetryable(ctx, err)
 	}
 	if e.Now == item.Fence && item.owner.Valid && e.Owner != item.owner.String {
 		// The claimed row was deleted, and this is a new row with the same key. Do not report its

@@ -1,6 +1,7 @@
 package sqlfence_test
 
 import (
+	"context"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
@@ -58,11 +59,18 @@ func TestItems_Extend_LossOfAnotherItem_KeepsTheClaim(t *testing.T) {
 	}
 }
 
-func TestItems_Complete_CanceledWithErrNoRows_DoesNotReportADeletedRow(t *testing.T) {
-	db, _ := play(t, exchange{n: 0}, exchange{err: fmt.Errorf("canceled: %w", sql.ErrNoRows)})
-	err := items.Complete(t.Context(), db, sqlfence.Item[string]{Key: "x", Fence: 3})
-	if _, isItemError := errors.AsType[*sqlfence.ItemError](err); err == nil || isItemError {
-		t.Errorf("completing returned %v, want the error of the driver", err)
+// A driver may return the cause of the context, which can be the error of another statement.
+func TestItems_Complete_Canceled_ConcludesNothingFromTheCause(t *testing.T) {
+	causes := []error{sql.ErrNoRows, fmt.Errorf("other: %w", sql.ErrNoRows), stateError("40001"), errors.New("database is locked")}
+	for _, cause := range causes {
+		for statement, before := range map[string][]exchange{"update": nil, "read": {{n: 0}}} {
+			ctx, cancel := context.WithCancelCause(t.Context())
+			db, _ := play(t, append(before, exchange{err: cause, cancel: cancel})...)
+			err := items.Complete(ctx, db, sqlfence.Item[string]{Key: "x", Fence: 3})
+			if !errors.Is(err, cause) || errors.Is(err, sqlfence.ErrRetry) {
+				t.Errorf("canceled during the %s with %q: got %v, want only the cause", statement, cause, err)
+			}
+		}
 	}
 }
 

@@ -77,10 +77,10 @@ func (f Fence) compare(ctx context.Context, tx *sql.Tx, resource string, token u
 	query := "SELECT token, cluster_id FROM " + f.table() + " WHERE resource = " + f.Dialect.arg(1)
 	err := tx.QueryRowContext(ctx, query, resource).Scan(&highest, &pinned)
 	switch {
-	case err == sql.ErrNoRows: // a wrapped ErrNoRows may be the cause of ctx
+	case isNoRows(ctx, err):
 		return errBehind
 	case err != nil:
-		return wrapRetryable(fmt.Errorf("sqlfence: read the mark: %w", err))
+		return wrapRetryable(ctx, fmt.Errorf("sqlfence: read the mark: %w", err))
 	case pinned != "" && pinned != f.ClusterID:
 		return &fence.ClusterError{Resource: resource, ClusterID: f.ClusterID, Pinned: pinned}
 	case token < highest:

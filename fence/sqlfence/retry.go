@@ -15,12 +15,19 @@ import (
 // including its reads.
 var ErrRetry = errors.New("the transaction must be retried")
 
-// wrapRetryable wraps err in ErrRetry if it is retryable, and otherwise returns it unchanged.
-func wrapRetryable(err error) error {
-	if err == nil || errors.Is(err, ErrRetry) || !Retryable(err) {
+// wrapRetryable wraps the error of a statement in ErrRetry if it is retryable, and otherwise returns
+// it unchanged. A driver may return the cause of ctx, which can be the error of another statement.
+// So an error proves nothing if the cause is of the same kind.
+func wrapRetryable(ctx context.Context, err error) error {
+	if errors.Is(err, ErrRetry) || !Retryable(err) || Retryable(context.Cause(ctx)) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrRetry, err)
+}
+
+// isNoRows reports whether a query has found no row. Like wrapRetryable, it excludes the cause of ctx.
+func isNoRows(ctx context.Context, err error) bool {
+	return errors.Is(err, sql.ErrNoRows) && !errors.Is(context.Cause(ctx), sql.ErrNoRows)
 }
 
 // Retryable reports whether an error from a statement or a commit means that the transaction had no
