@@ -30,6 +30,8 @@ type call struct {
 	routine bool
 	weight  weight // see overload.go
 	query   map[string]string
+	// learnsMembers is true if the response may list the members, which needs a valid API key.
+	learnsMembers bool
 	// body points into buf, which is reused, so a handler must not keep body after it returns.
 	body []byte
 	buf  *bytes.Buffer

@@ -565,7 +565,7 @@ func TestStream_Panic(t *testing.T) {
 						t.Errorf("a panic with %v was passed on as %v, want http.ErrAbortHandler", v, got)
 					}
 				}()
-				s.writeStream(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil), response{stream: func(*stream) error { panic(v) }})
+				s.writeStream(httptest.NewRecorder(), &call{r: httptest.NewRequest("GET", "/", nil)}, response{stream: func(*stream) error { panic(v) }})
 			}()
 		}
 		synctest.Wait()

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -104,6 +105,44 @@ func TestMembersHeader_NeedsAKeyAndACurrentNode(t *testing.T) {
 		backend.members.Leader.ID = ""
 		check("/v1/leases", key, "")
 	})
+}
+
+// A client replaces its own list with the list of each response, so a list from before a wait would
+// make it forget the nodes that have moved since.
+func TestMembersHeader_IsCurrentAfterAWait(t *testing.T) {
+	redirect := &cluster.NotLeader{Leader: cluster.Peer{ID: "n2", Address: "moved:1"}}
+	for name, tc := range map[string]struct {
+		leader      string // after the wait
+		err         error
+		withdrawKey bool
+		status      int
+		want        string
+	}{
+		"granted":       {leader: "n1", status: http.StatusOK, want: "h1:1,moved:1,h3:1,new:1"},
+		"redirected":    {leader: "n2", err: redirect, status: http.StatusTemporaryRedirect, want: "h1:1,moved:1,h3:1,new:1"},
+		"no leader":     {err: &cluster.Unavailable{Reason: cluster.NoLeader}, status: http.StatusServiceUnavailable},
+		"key withdrawn": {leader: "n1", err: context.Canceled, withdrawKey: true, status: http.StatusUnauthorized},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			backend := newFake()
+			backend.members, backend.err = membersLedBy("n1", 3), tc.err
+			s := newServer(t, backend)
+			ring := requireKeys(t, s)
+			backend.before = func(context.Context) {
+				if tc.withdrawKey {
+					ring.removeKey(t, "writer")
+				}
+				time.Sleep(time.Minute)
+				backend.members = membersLedBy(tc.leader, 3)
+				backend.members.Members[1].Address = "moved:1"
+			}
+			const body = `{"name":"jobs/a","holder":"h","ttl_ms":10000,"wait_ms":600000}`
+			w := doWithHeaders(s, "POST", "http://h1:1/v1/acquire", body, "X-Leasehold-Key", ring.secrets["writer"])
+			if got := w.Header().Get(membersHeader); w.Code != tc.status || got != tc.want {
+				t.Errorf("%s: the response has status %d and the members %q, want %d and %q", name, w.Code, got, tc.status, tc.want)
+			}
+		})
+	}
 }
 
 func TestMembersHeader_NeedsTheNodesOwnPort(t *testing.T) {

@@ -1031,7 +1031,8 @@ components:
       schema: {type: string}
     Members:
       description: >-
-        The addresses of the members, as `host:port,host:port`. Absent at a public endpoint, if the API key is
+        The addresses of the members, as `host:port,host:port`. The node has read this list at most 100 ms
+        before it responds, even if the request has waited. Absent at a public endpoint, if the API key is
         refused, and while the node knows no leader or is not in the list. Also absent if `Host` names another
         port than the node's address, as it does behind a proxy.
       schema: {type: string}

@@ -52,19 +52,19 @@ func (s *Server) writeResponse(w http.ResponseWriter, c *call, resp response) {
 	switch {
 	case resp.stream != nil:
 		s.count(c, "ok", nil)
-		s.writeStream(w, c.r, resp)
+		s.writeStream(w, c, resp)
 		return
 	case resp.encode != nil:
-		if err := s.writeEncoded(w, c.r, resp); err != nil {
+		if err := s.writeEncoded(w, c, resp); err != nil {
 			s.log.Debug("could not send a response", "client", c.r.RemoteAddr, "error", err)
 			panic(http.ErrAbortHandler) // otherwise the client would think that the body is complete
 		}
 	case resp.body == nil:
-		s.write(w, http.StatusOK, cmp.Or(resp.contentType, "text/plain; charset=utf-8"), []byte(resp.text), resp.at)
+		s.write(w, c, http.StatusOK, cmp.Or(resp.contentType, "text/plain; charset=utf-8"), []byte(resp.text), resp.at)
 	case c.weight == bulk:
-		s.write(w, http.StatusOK, "application/json", s.encodeInOneTurn(resp.body), resp.at)
+		s.write(w, c, http.StatusOK, "application/json", s.encodeInOneTurn(resp.body), resp.at)
 	default:
-		s.writeJSON(w, http.StatusOK, "application/json", resp.body, resp.at)
+		s.writeJSON(w, c, http.StatusOK, "application/json", resp.body, resp.at)
 	}
 	if resp.after != nil {
 		_ = http.NewResponseController(w).Flush() // resp.after must run even if the flush fails
@@ -74,25 +74,25 @@ func (s *Server) writeResponse(w http.ResponseWriter, c *call, resp response) {
 }
 
 // writeEncoded sends a body while it is being encoded.
-func (s *Server) writeEncoded(w http.ResponseWriter, r *http.Request, resp response) error {
-	s.setHeader(w.Header(), resp.contentType, resp.at)
+func (s *Server) writeEncoded(w http.ResponseWriter, c *call, resp response) error {
+	s.setHeader(w.Header(), c, resp.contentType, resp.at)
 	w.WriteHeader(http.StatusOK)
-	if r.Method == http.MethodHead {
+	if c.r.Method == http.MethodHead {
 		return nil
 	}
-	if conn, ok := r.Context().Value(connKey{}).(*clientConn); ok {
+	if conn, ok := c.r.Context().Value(connKey{}).(*clientConn); ok {
 		conn.retained = resp.retained
 		defer func() { conn.retained = 0 }()
 	}
 	return s.encodeInTurns(w, resp.encode)
 }
 
-func (s *Server) writeJSON(w http.ResponseWriter, status int, contentType string, body any, at position) {
+func (s *Server) writeJSON(w http.ResponseWriter, c *call, status int, contentType string, body any, at position) {
 	b := buffers.Get().(*bytes.Buffer)
 	defer buffers.Put(b)
 	b.Reset()
 	encodeJSON(b, body)
-	s.write(w, status, contentType, b.Bytes(), at)
+	s.write(w, c, status, contentType, b.Bytes(), at)
 }
 
 // encodeJSON appends one line of JSON to b. It does not escape HTML characters such as &, so a
@@ -106,8 +106,8 @@ func encodeJSON(b *bytes.Buffer, body any) {
 }
 
 // write sends the whole response.
-func (s *Server) write(w http.ResponseWriter, status int, contentType string, body []byte, at position) {
-	s.setHeader(w.Header(), contentType, at)
+func (s *Server) write(w http.ResponseWriter, c *call, status int, contentType string, body []byte, at position) {
+	s.setHeader(w.Header(), c, contentType, at)
 	w.Header()["Content-Length"] = []string{strconv.Itoa(len(body))}
 	w.WriteHeader(status)
 	if _, err := w.Write(body); err != nil {
@@ -115,9 +115,13 @@ func (s *Server) write(w http.ResponseWriter, status int, contentType string, bo
 	}
 }
 
-// setHeader sets the headers that every response has. It assigns to the map directly, so the names
-// must be in canonical form.
-func (s *Server) setHeader(h http.Header, contentType string, at position) {
+// setHeader sets the headers that all kinds of responses share. It runs immediately before they are
+// sent, so they are current however long the request has waited. It assigns to the map directly, so
+// the names must be in canonical form.
+func (s *Server) setHeader(h http.Header, c *call, contentType string, at position) {
+	if c.learnsMembers {
+		s.announceMembers(h, c.r)
+	}
 	if at == (position{}) {
 		at = positionOf(s.backend.Applied())
 	}

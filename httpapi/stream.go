@@ -108,8 +108,9 @@ func (st *stream) tooSlow(applied uint64) bool {
 }
 
 // writeStream sends the headers of a stream and runs its handler.
-func (s *Server) writeStream(w http.ResponseWriter, r *http.Request, resp response) {
-	s.setHeader(w.Header(), cmp.Or(resp.contentType, "text/event-stream"), resp.at)
+func (s *Server) writeStream(w http.ResponseWriter, c *call, resp response) {
+	r := c.r
+	s.setHeader(w.Header(), c, cmp.Or(resp.contentType, "text/event-stream"), resp.at)
 	w.Header()["X-Accel-Buffering"] = []string{"no"} // tells a proxy not to buffer the stream
 	w.WriteHeader(http.StatusOK)
 	if r.Method == http.MethodHead {
