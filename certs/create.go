@@ -20,6 +20,7 @@ import (
 	"strings"
 	"time"
 
+	"leasehold/internal/replace"
 	"leasehold/reload"
 )
 
@@ -34,7 +35,8 @@ const (
 
 // Create issues a node certificate for the given host names or IP addresses, and for localhost. It
 // writes HOST.pem and HOST-key.pem into dir, where HOST is the first host, and replaces existing
-// files. The first call for a directory also creates the CA, which later calls reuse.
+// files. They keep their permissions and, if the caller may set them, their owner and group. The first
+// call for a directory also creates the CA, which later calls reuse.
 func Create(dir string, hosts ...string) (certFile string, err error) {
 	issued, err := Issue(dir, hosts...)
 	return issued.File, err
@@ -162,25 +164,19 @@ func sign(template, parent *x509.Certificate, parentKey crypto.PrivateKey, base 
 	if err != nil {
 		return err
 	}
-	if err := writePEM(base+"-key.pem", "PRIVATE KEY", der, 0o600); err != nil {
-		return err
-	}
-	return writePEM(base+".pem", "CERTIFICATE", cert, 0o644)
+	return writePair(base, cert, der)
 }
 
-// writePEM replaces a file atomically, because a running node may be reading it. A key and its
-// certificate do not match until both have been written; the node keeps its old pair until then.
-func writePEM(name, kind string, der []byte, mode os.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
-	if err != nil {
-		return err
-	}
-	err = errors.Join(f.Chmod(mode), pem.Encode(f, &pem.Block{Type: kind, Bytes: der}), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		os.Remove(f.Name())
-	}
-	return err
+// writePair replaces a certificate and its key, each atomically, because a running node may be reading
+// them. It writes both before it replaces either, so that a full disk leaves the previous pair intact.
+// The files do not match between the two renames; the node keeps its old pair during that time.
+func writePair(base string, cert, key []byte) error {
+	return replace.File(base+".pem", 0o644, func(certFile *os.File) error {
+		if err := errors.Join(pem.Encode(certFile, &pem.Block{Type: "CERTIFICATE", Bytes: cert}), certFile.Sync()); err != nil {
+			return err
+		}
+		return replace.File(base+"-key.pem", 0o600, func(keyFile *os.File) error {
+			return pem.Encode(keyFile, &pem.Block{Type: "PRIVATE KEY", Bytes: key})
+		})
+	})
 }

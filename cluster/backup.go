@@ -64,8 +64,7 @@ func ReadBackup(in io.Reader) (*lease.Table, error) {
 // owner and permissions where possible. If path is a symbolic link, the link's target is replaced.
 func SaveBackup(path string, write func(io.Writer) error) (*lease.Table, error) {
 	old, err := os.Stat(path)
-	exists := err == nil
-	if exists && !old.Mode().IsRegular() {
+	if err == nil && !old.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s exists and is not a regular file", path)
 	}
 	if to, err := filepath.EvalSymlinks(path); err == nil {
@@ -75,11 +74,6 @@ func SaveBackup(path string, write func(io.Writer) error) (*lease.Table, error) 
 	err = disk.ReplaceFile(path, func(file *os.File) error {
 		if err := write(file); err != nil {
 			return err
-		}
-		if exists {
-			if err := disk.KeepAccess(file, old); err != nil {
-				return err
-			}
 		}
 		if _, err := file.Seek(0, io.SeekStart); err != nil {
 			return err

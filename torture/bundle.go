@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"leasehold/internal/replace"
 	"leasehold/torture/check"
 )
 
@@ -66,20 +67,5 @@ func (o *Outcome) writeVerdict(w io.Writer) error {
 
 // create writes a file atomically, so that the file appears only when it is complete.
 func create(path string, write func(io.Writer) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // has no effect after the rename
-	err = write(f)
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err == nil {
-		err = os.Chmod(f.Name(), 0o644)
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	return err
+	return replace.File(path, 0o644, func(f *os.File) error { return write(f) })
 }

@@ -2,7 +2,9 @@ package torture_test
 
 import (
 	"bytes"
+	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -94,6 +96,23 @@ func TestRecheck_CallInFlight(t *testing.T) {
 		if got := recheckRecords(t, append(records, history.End{At: time.Minute})).Of(property); got.Status != check.Violated {
 			t.Errorf("%s is %q in the complete history, want a violation", property, got.Status)
 		}
+	}
+}
+
+func TestWriteReportFile_KeepsThePermissions(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "private")
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	o, err := torture.Recheck(path, false) // the file serves as an empty history first
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := o.WriteReportFile(path); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(path); err != nil || runtime.GOOS != "windows" && info.Mode() != 0o600 {
+		t.Errorf("the report is %v (error %v), want the permissions 600", info, err)
 	}
 }
 

@@ -106,7 +106,7 @@ func TestFolder_IdentityWithTheOtherFormat_HidesNoEntries(t *testing.T) {
 		if f.Database {
 			wrong.Version = versionSegments
 		}
-		succeed(t, s.Close(), f.saveIdentity(wrong, nil))
+		succeed(t, s.Close(), f.saveIdentity(wrong))
 		wantDamage(t, "Open", reopen(f), "has entries, but node.json says")
 		entries := 0
 		if err := f.Replay(nil, func(*raft.Log) error { entries++; return nil }); err != nil || entries != 9 {

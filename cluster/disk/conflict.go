@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 )
 
 // ClearConflict deletes [Identity.Conflict] from the data directory of a stopped node, and returns
@@ -30,12 +29,8 @@ func (f *Folder) clearConflict() (Identity, error) {
 	if err != nil || id.Conflict == "" {
 		return id, err
 	}
-	old, err := os.Stat(f.path(identityFile))
-	if err != nil {
-		return id, err
-	}
 	cleared := id
 	cleared.Conflict = ""
 	// The operator may be root, and the node's own user must still be able to read the file.
-	return id, f.saveIdentity(cleared, old)
+	return id, f.saveIdentity(cleared)
 }

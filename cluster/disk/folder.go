@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"leasehold/internal/oserr"
+	"leasehold/internal/replace"
 )
 
 // A data directory contains:
@@ -150,7 +151,7 @@ func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 		Identity: identity,
 		Save: func(id Identity) error {
 			id.Version = f.version(identity)
-			return f.saveIdentity(id, nil)
+			return f.saveIdentity(id)
 		},
 		Missing: func() error { return cmp.Or(f.missing(opened), state.missing()) },
 		Close:   state.Close,
@@ -214,8 +215,7 @@ func readIdentity(path string) (Identity, error) {
 }
 
 // saveIdentity replaces node.json atomically: a crash leaves either the old or the new identity.
-// If like is not nil, the new file gets the owner and the permissions of that file.
-func (f *Folder) saveIdentity(id Identity, like fs.FileInfo) error {
+func (f *Folder) saveIdentity(id Identity) error {
 	stored := storedIdentity{Identity: id}
 	if id.Level != 0 {
 		stored.Version, stored.LogVersion = versionLevels, id.Version
@@ -225,10 +225,8 @@ func (f *Folder) saveIdentity(id Identity, like fs.FileInfo) error {
 		return err
 	}
 	err = ReplaceFile(f.path(identityFile), func(file *os.File) error {
-		if _, err := file.Write(append(data, '\n')); err != nil || like == nil {
-			return err
-		}
-		return KeepAccess(file, like)
+		_, err := file.Write(append(data, '\n'))
+		return err
 	})
 	if err != nil {
 		return fmt.Errorf("save %s: %w", identityFile, cause(err))
@@ -238,21 +236,19 @@ func (f *Folder) saveIdentity(id Identity, like fs.FileInfo) error {
 
 // ReplaceFile atomically replaces the file at path with the content that fill writes. It writes and
 // fsyncs a temporary file and then renames it, so a crash or an error never leaves a partial file
-// at path.
+// at path. The new file keeps the owner, group and permissions of the previous file.
 func ReplaceFile(path string, fill func(*os.File) error) error {
-	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	if err := errors.Join(fill(tmp), tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	if err := oserr.RetryWhileOpen(func() error { return os.Rename(tmp.Name(), path) }); err != nil {
+	if err := replace.File(path, 0o600, fill); err != nil {
 		return err
 	}
 	return syncDir(filepath.Dir(path))
 }
+
+// KeepAccess gives f the owner, group and permissions of the file that f is about to replace, so
+// that the same users can read it. Only root can keep another user's ownership. If the group cannot
+// be kept either, the group's permissions are dropped, so that they do not pass to a different
+// group.
+func KeepAccess(f *os.File, old fs.FileInfo) error { return f.Chmod(replace.KeepOwner(f, old)) }
 
 // cause removes the path from an error of package os, because the messages of this package already
 // name the file.

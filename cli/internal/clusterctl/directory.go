@@ -1,6 +1,7 @@
 package clusterctl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"leasehold/internal/oserr"
+	"leasehold/internal/replace"
 )
 
 const defaultBasePort = 8000
@@ -90,7 +92,12 @@ func (d *directory) text(name string) string {
 // write replaces a file atomically, so that neither Ctrl-C nor a full disk leaves a part of it. The
 // caller holds the lock, and unlock deletes what a failed attempt has left.
 func (d *directory) write(name, content string) error {
-	err := os.WriteFile(d.path(temporaryFile), []byte(content), 0o666)
+	f, err := os.Create(d.path(temporaryFile))
+	if err == nil {
+		replace.KeepAccess(f, d.path(name))
+		_, err = f.WriteString(content)
+		err = cmp.Or(err, f.Close())
+	}
 	if err == nil {
 		err = oserr.RetryWhileOpen(func() error { return os.Rename(d.path(temporaryFile), d.path(name)) })
 	}

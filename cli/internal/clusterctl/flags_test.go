@@ -2,6 +2,7 @@ package clusterctl
 
 import (
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -45,5 +46,18 @@ func TestSettings_KeepTheFormatOfTheirFile(t *testing.T) {
 	}
 	if err := d.saveSettings("n2", s); err != nil || !strings.HasPrefix(d.text("n2.flags"), file) {
 		t.Errorf("saveSettings wrote %q (error %v), want the prefix %q", d.text("n2.flags"), err, file)
+	}
+}
+
+func TestSettings_KeepThePermissionsOfTheirFile(t *testing.T) {
+	d := directory{dir: t.TempDir()}
+	if err := os.WriteFile(d.path("n1.flags"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.saveSettings("n1", settings{}); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(d.path("n1.flags")); err != nil || runtime.GOOS != "windows" && info.Mode() != 0o600 {
+		t.Errorf("the saved file is %v (error %v), want the permissions 600", info, err)
 	}
 }
