@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"io"
 	"net/http/httputil"
 	"net/url"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -18,4 +20,49 @@ func TestClusterID_CommandsUseThatClusterOnly(t *testing.T) {
 	runUntilTimeout(t, node.ServeHTTP, "acquire", "--cluster-id", "other", "--timeout", "300ms", "jobs/a").expect(t, exitUnavailable, "", status.ClusterID)
 	run(t, s.address, "acquire", "--cluster-id", "", "jobs/a").expect(t, exitUsage, "", "leasehold acquire: --cluster-id is empty")
 	run(t, s.address, "acquire", "--cluster-id", status.ClusterID, "jobs/a").expect(t, exitDone, "token       4", "")
+}
+
+func TestEmptyFlags_NodeWarnsOnce(t *testing.T) {
+	t.Parallel()
+	const keys, tls = "--keys is empty", "--tls-cert, --tls-key and --tls-ca are empty"
+	for line, want := range map[string]string{
+		"":                                 "",
+		"--keys=":                          keys,
+		"--keys= --insecure":               keys,
+		"--tls-cert= --tls-key= --tls-ca=": tls,
+		"--tls-ca= --insecure":             tls,
+	} {
+		s := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), strings.Fields(line)...)
+		s.stop(t)
+		log := s.stderr.String()
+		if got := strings.Count(log, " empty, so "); got != min(len(want), 1) || !strings.Contains(log, want) {
+			t.Errorf("serve %s logged %d warnings about empty flags, want only %q:\n%s", line, got, want, log)
+		}
+	}
+}
+
+func TestEmptyFlags_ClientWarnsOfWhatTheyChange(t *testing.T) {
+	t.Parallel()
+	s, dir := startSingleNode(t), t.TempDir()
+	issueCertificate(t, dir)
+	const withoutTLS = "--ca is empty, so requests and API keys are sent without TLS"
+	for _, c := range []struct{ line, key, ca, want string }{
+		{line: "list"},
+		{line: "list --key-file="},
+		{line: "list --key-file=", key: "k", want: "--key-file is empty, so the API key in LEASEHOLD_KEY is used"},
+		{line: "list --ca=", want: withoutTLS},
+		{line: "inspect --ca= --data " + s.data, want: withoutTLS},
+		{line: "list --ca= --timeout 1ms --server https://" + s.address, want: "--ca is empty, so all CAs of this system are trusted"},
+		{line: "list --ca= --timeout 1ms", ca: filepath.Join(dir, "ca.pem")},
+	} {
+		env := map[string]string{serversVariable: s.address, keyVariable: c.key, caVariable: c.ca}
+		var stderr output
+		code := Run(t.Context(), strings.Fields("leasehold "+c.line), io.Discard, &stderr, func(name string) string { return env[name] })
+		if got := strings.Count(stderr.String(), "warning"); got != min(len(c.want), 1) || !strings.Contains(stderr.String(), c.want) {
+			t.Errorf("%+v printed %q, want only that warning", c, stderr.String())
+		}
+		if code != exitDone && !strings.Contains(c.line, "--timeout") {
+			t.Errorf("%+v exited with %d, want 0", c, code)
+		}
+	}
 }

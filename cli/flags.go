@@ -62,6 +62,9 @@ func required(c *urfave.Context, flag string) error {
 	return nil
 }
 
+// isSetToEmpty reports whether a flag was given with an empty value.
+func isSetToEmpty(c *urfave.Context, flag string) bool { return c.IsSet(flag) && c.String(flag) == "" }
+
 // asUsageError converts the error of a failed check to a usage error. If a signal interrupted the
 // check, it returns the signal's error instead.
 func asUsageError(c *urfave.Context, err error) error {

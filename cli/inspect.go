@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -94,7 +93,7 @@ func (p *program) inspect(c *urfave.Context, f *inspectFlags) error {
 	}
 	shown := inspectionOf(in)
 	if in.InUse {
-		if shown.Log, err = p.runningLog(c.Context, in.Identity.Address, f); err != nil {
+		if shown.Log, err = p.runningLog(c, in.Identity.Address, f); err != nil {
 			return fmt.Errorf("data directory %s is in use, and requesting the log from its node failed: %w", f.data, err)
 		}
 	}
@@ -117,9 +116,9 @@ func (in inspection) hasDamagedSnapshot() bool {
 }
 
 // runningLog requests the log from a running node.
-func (p *program) runningLog(ctx context.Context, address string, f *inspectFlags) (wire.Log, error) {
+func (p *program) runningLog(c *urfave.Context, address string, f *inspectFlags) (wire.Log, error) {
 	cfg := client.Config{Servers: []string{address}}
-	if err := f.addTo(ctx, &cfg, p.env); err != nil {
+	if err := p.addCredentials(c, &f.credentials, &cfg); err != nil {
 		return wire.Log{}, err
 	}
 	cl, err := client.NewAPI(cfg)
@@ -127,7 +126,7 @@ func (p *program) runningLog(ctx context.Context, address string, f *inspectFlag
 		return wire.Log{}, err
 	}
 	defer cl.Close()
-	return cl.Log(ctx, address, f.from, f.limit)
+	return cl.Log(c.Context, address, f.from, f.limit)
 }
 
 func inspectionOf(in cluster.Inspection) inspection {

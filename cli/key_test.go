@@ -27,6 +27,7 @@ func TestKeys_AreEnforcedAndNeverLogged(t *testing.T) {
 	keys := filepath.Join(t.TempDir(), "keys")
 	nightly, secret := addKey(t, keys, "nightly", "write", "jobs/")
 	ops, _ := addKey(t, keys, "ops", "admin")
+	unknown, _ := addKey(t, filepath.Join(t.TempDir(), "other keys"), "unknown", "read")
 	s := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), "--keys", keys, "--log-level", "trace")
 	for _, tt := range []struct {
 		line           string
@@ -34,6 +35,7 @@ func TestKeys_AreEnforcedAndNeverLogged(t *testing.T) {
 		stdout, stderr string
 	}{
 		{"list", exitError, "", "unauthenticated: this node requires an API key; send the key in the header X-Leasehold-Key\npass an API key with --key-file or LEASEHOLD_KEY\n"},
+		{"list --key-file " + unknown, exitError, "", "is unknown\nthe API key that was read from " + unknown + " was sent and refused;"},
 		{"status", exitError, "refuses", "unauthenticated: "},
 		{"list --key-file " + keys, exitUsage, "", "has several lines"},
 		{"list --key-file none", exitUsage, "", "--key-file: open none"},
