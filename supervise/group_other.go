@@ -144,7 +144,7 @@ func (g *guard) signalGroupAnd(sig syscall.Signal, others []system.Member) {
 	}
 }
 
-// dying: that the guard is no more is noticed when it is reaped.
+// dying always returns false, so the end of a process is noticed only when it is reaped.
 func dying(int) bool { return false }
 
 // killAll kills the job, and then the guard with its group. The monitor reports it.

@@ -2,21 +2,129 @@ package supervise
 
 import (
 	"context"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
-func TestSignals_HangUpStopsAStandbyOnlyAtATerminal(t *testing.T) {
-	for _, c := range []struct{ standsBy, terminal, stops bool }{
-		{standsBy: true},
-		{standsBy: true, terminal: true, stops: true},
-		{stops: true},
+// atTerminal returns signals that watch a simulated terminal, which is open, and a function that
+// changes the state of that terminal.
+func atTerminal(t *testing.T) (context.Context, *Signals, func(terminalState)) {
+	t.Helper()
+	var state atomic.Int64
+	set := func(to terminalState) { state.Store(int64(to)) }
+	set(terminalOpen)
+	ctx, s := NewSignals(context.Background())
+	s.terminal, s.readTerminal = terminalOpen, func() terminalState { return terminalState(state.Load()) }
+	s.forwards = true // keeps the bubble from calling package signal
+	go s.watchTerminal()
+	t.Cleanup(func() {
+		set(noTerminal)
+		time.Sleep(time.Minute) // the bubble fails if a goroutine still watches the terminal then
+	})
+	return ctx, s, set
+}
+
+// services has the first three rows of the table in hangup.go.
+var services = map[string]func(*Signals){
+	"reloads":    func(s *Signals) { s.ReloadOnHangUp() },
+	"runs a job": func(s *Signals) { _, _ = s.jobStarts() },
+	"stands by":  (*Signals).StandBy,
+}
+
+func TestHangUp_StopsAServiceOnlyAsItsTerminalCloses(t *testing.T) {
+	t.Setenv("SUDO_COMMAND", "")
+	const hangUp, never = time.Minute, time.Hour
+	for name, c := range map[string]struct {
+		disconnect, leaderExit time.Duration
+		stops                  bool
+	}{
+		"open":                        {never, never, false},
+		"closed just before":          {hangUp - 1900*time.Millisecond, hangUp - 1900*time.Millisecond, true},
+		"closed just after":           {hangUp + 1900*time.Millisecond, hangUp + 1900*time.Millisecond, true},
+		"closed earlier":              {hangUp - 3*time.Second, hangUp - 3*time.Second, false},
+		"closed later":                {hangUp + 3*time.Second, hangUp + 3*time.Second, false},
+		"only disconnected, just now": {hangUp - time.Second, never, true},
+		"only disconnected, earlier":  {time.Second, never, false},
+		"a slow leader has exited":    {time.Second, hangUp - time.Second, true},
+		"a slow leader exits next":    {time.Second, hangUp + time.Second, true},
 	} {
-		ctx, s := NewSignals(context.Background())
-		s.standsBy, s.terminal = c.standsBy, c.terminal
-		s.Handle(syscall.SIGHUP)
-		if stopped := ctx.Err() != nil; stopped != c.stops {
-			t.Errorf("%+v: after SIGHUP, stopped is %v, want %v", c, stopped, c.stops)
+		for service, become := range services {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, s, set := atTerminal(t)
+				become(s)
+				defer time.AfterFunc(c.disconnect-1, func() { set(terminalDisconnected) }).Stop()
+				defer time.AfterFunc(c.leaderExit, func() { set(noTerminal) }).Stop()
+				time.Sleep(hangUp)
+				s.Handle(syscall.SIGHUP)
+				time.Sleep(time.Minute)
+				if stopped := ctx.Err() != nil; stopped != c.stops {
+					t.Errorf("terminal %s, process %s: after HUP, stopped is %v, want %v", name, service, stopped, c.stops)
+				}
+			})
 		}
 	}
+}
+
+func TestHangUp_StopsAnyOtherProcess(t *testing.T) {
+	ctx, s := NewSignals(context.Background())
+	s.Handle(syscall.SIGHUP)
+	if ctx.Err() == nil {
+		t.Error("HUP did not stop a process that is not a service")
+	}
+}
+
+func TestHangUp_UnderSudoNeedsNoClosingTerminal(t *testing.T) {
+	t.Setenv("SUDO_COMMAND", "leasehold")
+	for service, become := range services {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, s, _ := atTerminal(t)
+			become(s)
+			s.Handle(syscall.SIGHUP)
+			if stopped, want := ctx.Err() != nil, service != "reloads"; stopped != want {
+				t.Errorf("process %s: after HUP, stopped is %v, want %v", service, stopped, want)
+			}
+		})
+	}
+}
+
+func TestHangUp_ReachesAJobThatStartsBeforeTheTerminalCloses(t *testing.T) {
+	t.Setenv("SUDO_COMMAND", "")
+	synctest.Test(t, func(t *testing.T) {
+		_, s, set := atTerminal(t)
+		s.StandBy()
+		s.Handle(syscall.SIGHUP)
+		job, err := s.jobStarts()
+		set(noTerminal)
+		time.Sleep(time.Second)
+		if err != nil || len(job) != 1 {
+			t.Errorf("the job got %d signals (error %v), want one HUP", len(job), err)
+		}
+	})
+}
+
+// The process is suspended just after it has noticed that its terminal has closed. It handles the
+// HUP only after it has been resumed.
+func TestHangUp_SuspensionDoesNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, s := NewSignals(context.Background())
+		var reads atomic.Int64
+		s.terminal, s.forwards = terminalOpen, true
+		s.readTerminal = func() terminalState {
+			if reads.Add(1) == 2 {
+				time.Sleep(time.Hour)
+			}
+			return noTerminal
+		}
+		s.ReloadOnHangUp()
+		go s.watchTerminal()
+		time.Sleep(time.Hour + time.Second)
+		s.Handle(syscall.SIGHUP)
+		time.Sleep(time.Minute)
+		if ctx.Err() == nil {
+			t.Error("HUP did not stop the process after its suspension")
+		}
+	})
 }

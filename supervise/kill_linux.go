@@ -99,5 +99,5 @@ func (origin group) kill(pids []int) {
 	}
 }
 
-// dying reports whether the guard has got a KILL, or is exiting for another reason.
-func dying(guard int) bool { return proctree.Dying(guard) }
+// dying reports whether a process has got a KILL, or is exiting for another reason.
+func dying(pid int) bool { return proctree.Dying(pid) }

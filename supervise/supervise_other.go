@@ -14,6 +14,8 @@ var forwarded []syscall.Signal
 
 var errNoGroups = errors.New("exec and elect require an operating system with process groups")
 
+func sessionLeaderRuns() bool { return false }
+
 func run(*client.Lease, *Signals, []string, time.Duration) (Result, error) {
 	return Result{}, errNoGroups
 }

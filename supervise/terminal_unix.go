@@ -3,10 +3,20 @@
 package supervise
 
 import (
+	"errors"
 	"os"
 
 	"golang.org/x/sys/unix"
 )
+
+// sessionLeaderRuns reports whether another process leads the session of this process, and has not exited.
+func sessionLeaderRuns() bool {
+	leader, err := unix.Getsid(0) // 0 if the leader is outside this PID namespace
+	if err != nil || leader == 0 || leader == os.Getpid() {
+		return false
+	}
+	return !errors.Is(unix.Kill(leader, 0), unix.ESRCH) && !dying(leader)
+}
 
 // settings are those of the terminal, nil if there is none.
 type settings struct{ *unix.Termios }

@@ -1,0 +1,105 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// backgroundJob is a program that an interactive shell has started with &.
+type backgroundJob struct {
+	shell *terminal
+	pid   int
+	log   string // the file with its output
+}
+
+func startInBackground(t *testing.T, s *server, command string) backgroundJob {
+	t.Helper()
+	env := append(atTerminal(t, s), "SUDO_COMMAND=", "HISTFILE=")
+	j := backgroundJob{shell: startInTerminal(t, env, "bash", "--norc", "--noprofile", "-i"), log: filepath.Join(t.TempDir(), "log")}
+	j.shell.until("prompt> ")
+	j.shell.types(command + " >'" + j.log + "' 2>&1 &\n")
+	j.shell.until(`\[1\] \d+\s`)
+	_, rest, _ := strings.Cut(j.shell.shown.String(), "[1] ")
+	j.pid, _ = strconv.Atoi(strings.Fields(rest)[0])
+	t.Cleanup(func() {
+		if alive(j.pid) {
+			j.signal(t, syscall.SIGKILL)
+			j.ends()
+		}
+	})
+	return j
+}
+
+func (j backgroundJob) signal(t *testing.T, sig syscall.Signal) {
+	t.Helper()
+	if err := syscall.Kill(j.pid, sig); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (j backgroundJob) output() string {
+	text, _ := os.ReadFile(j.log)
+	return string(text)
+}
+
+func (j backgroundJob) prints(text string) {
+	j.shell.t.Helper()
+	j.shell.await("the job prints "+text, func() bool { return strings.Contains(j.output(), text) })
+}
+
+func (j backgroundJob) ends() {
+	j.shell.t.Helper()
+	j.shell.await("the job ends", func() bool { return !alive(j.pid) })
+}
+
+// startStandby starts elect in the background, and waits until it is in the queue of the lease x.
+func startStandby(t *testing.T) (*server, backgroundJob) {
+	t.Helper()
+	s := startSingleNode(t)
+	s.acquire(t, "x")
+	j := startInBackground(t, s, "lh elect x -- sh -c 'echo leads; exit 3'")
+	s.until(t, "elect waits", func() bool { return s.lease(t, "x").Waiters > 0 })
+	return s, j
+}
+
+func TestHangUp_AfterALogout_ReloadsANode(t *testing.T) {
+	t.Parallel()
+	j := startInBackground(t, &server{}, "lh "+strings.Join(serveArguments(t), " "))
+	j.prints("serving")
+	j.shell.types("exit\n")
+	j.shell.status()
+	// The node gives no sign when it forgets its terminal, which takes 2.5 s.
+	launchCommand(t, nil, "sh", "-c", "sleep 6; kill -HUP "+strconv.Itoa(j.pid)).code(t)
+	j.prints("received HUP")
+	j.signal(t, syscall.SIGTERM)
+	j.ends()
+	if log := j.output(); !strings.Contains(log, "signal: terminated") {
+		t.Errorf("the node did not run until TERM:\n%s", log)
+	}
+}
+
+func TestHangUp_AtAnOpenTerminal_KeepsAStandby(t *testing.T) {
+	t.Parallel()
+	s, j := startStandby(t)
+	j.signal(t, syscall.SIGHUP)
+	s.revoke(t, "x")
+	j.prints("leads")
+	j.ends()
+}
+
+func TestHangUp_ClosedTerminal_StopsAStandby(t *testing.T) {
+	t.Parallel()
+	for _, suspended := range []bool{false, true} {
+		_, j := startStandby(t)
+		if suspended {
+			j.signal(t, syscall.SIGSTOP)
+			j.shell.await("elect is suspended", func() bool { return stateOf(j.pid) == "T" })
+		}
+		j.shell.keys.Close()
+		j.ends()
+	}
+}
