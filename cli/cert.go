@@ -18,7 +18,8 @@ func (p *program) certCommand() *urfave.Command {
 		UsageText: "leasehold cert [--out DIR] HOST…",
 		Description: `The first HOST must be the host in the node's --address. Further HOSTs are other names or IP
 addresses of the node. The certificate is valid for one year. Run the same command again to
-renew it; the node loads the new certificate within a second.
+renew it; the node loads the new certificate within a second. The files keep their permissions
+and, if you may set them, their owner and group.
 
 The first run also creates the certificate authority (CA) that signs the certificates:
 ca.pem and ca-key.pem. Anyone who has ca-key.pem can act as a node, so do not copy it to the
