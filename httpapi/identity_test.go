@@ -110,18 +110,24 @@ func TestMembersHeader_NeedsAKeyAndACurrentNode(t *testing.T) {
 // A client replaces its own list with the list of each response, so a list from before a wait would
 // make it forget the nodes that have moved since.
 func TestMembersHeader_IsCurrentAfterAWait(t *testing.T) {
+	const before, after = "h1:1,h2:1,h3:1,new:1", "h1:1,moved:1,h3:1,new:1"
 	redirect := &cluster.NotLeader{Leader: cluster.Peer{ID: "n2", Address: "moved:1"}}
+	noLeader := &cluster.Unavailable{Reason: cluster.NoLeader}
 	for name, tc := range map[string]struct {
-		leader      string // after the wait
-		err         error
-		withdrawKey bool
-		status      int
-		want        string
+		wait               time.Duration
+		moves, withdrawKey bool   // during the wait
+		leader             string // after the wait
+		err                error
+		status             int
+		want               string
 	}{
-		"granted":       {leader: "n1", status: http.StatusOK, want: "h1:1,moved:1,h3:1,new:1"},
-		"redirected":    {leader: "n2", err: redirect, status: http.StatusTemporaryRedirect, want: "h1:1,moved:1,h3:1,new:1"},
-		"no leader":     {err: &cluster.Unavailable{Reason: cluster.NoLeader}, status: http.StatusServiceUnavailable},
-		"key withdrawn": {leader: "n1", err: context.Canceled, withdrawKey: true, status: http.StatusUnauthorized},
+		"granted":                 {wait: time.Minute, moves: true, leader: "n1", status: 200, want: after},
+		"granted soon":            {wait: time.Second, moves: true, leader: "n1", status: 200, want: after},
+		"redirected":              {wait: time.Minute, moves: true, leader: "n2", err: redirect, status: 307, want: after},
+		"no leader":               {wait: time.Minute, err: noLeader, status: 503},
+		"no leader soon":          {wait: time.Second, err: noLeader, status: 503, want: before},
+		"no leader soon, changed": {wait: time.Second, moves: true, err: noLeader, status: 503},
+		"key withdrawn":           {wait: time.Minute, withdrawKey: true, leader: "n1", err: context.Canceled, status: 401},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			backend := newFake()
@@ -132,9 +138,11 @@ func TestMembersHeader_IsCurrentAfterAWait(t *testing.T) {
 				if tc.withdrawKey {
 					ring.removeKey(t, "writer")
 				}
-				time.Sleep(time.Minute)
+				time.Sleep(tc.wait)
 				backend.members = membersLedBy(tc.leader, 3)
-				backend.members.Members[1].Address = "moved:1"
+				if tc.moves {
+					backend.members.Members[1].Address = "moved:1"
+				}
 			}
 			const body = `{"name":"jobs/a","holder":"h","ttl_ms":10000,"wait_ms":600000}`
 			w := doWithHeaders(s, "POST", "http://h1:1/v1/acquire", body, "X-Leasehold-Key", ring.secrets["writer"])

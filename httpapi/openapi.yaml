@@ -1031,10 +1031,10 @@ components:
       schema: {type: string}
     Members:
       description: >-
-        The addresses of the members, as `host:port,host:port`. The node has read this list at most 100 ms
-        before it responds, even if the request has waited. Absent at a public endpoint, if the API key is
-        refused, and while the node knows no leader or is not in the list. Also absent if `Host` names another
-        port than the node's address, as it does behind a proxy.
+        The addresses of the members, as `host:port,host:port`. These are the members that the node knows when it
+        responds, even if the request has waited. Absent at a public endpoint, if the API key is refused, and
+        while the node knows no leader or is not in the list, unless it has only just lost its leader. Also absent
+        if `Host` names another port than the node's address, as it does behind a proxy.
       schema: {type: string}
     Term:
       required: true

@@ -116,12 +116,9 @@ func (s *Server) write(w http.ResponseWriter, c *call, status int, contentType s
 }
 
 // setHeader sets the headers that all kinds of responses share. It runs immediately before they are
-// sent, so they are current however long the request has waited. It assigns to the map directly, so
-// the names must be in canonical form.
+// sent. It assigns to the map directly, so the names must be in canonical form.
 func (s *Server) setHeader(h http.Header, c *call, contentType string, at position) {
-	if c.learnsMembers {
-		s.announceMembers(h, c.r)
-	}
+	s.updateMembers(h, c)
 	if at == (position{}) {
 		at = positionOf(s.backend.Applied())
 	}
