@@ -24,13 +24,13 @@ func TestClusterID_CommandsUseThatClusterOnly(t *testing.T) {
 
 func TestEmptyFlags_NodeWarnsOnce(t *testing.T) {
 	t.Parallel()
-	const keys, tls = "--keys is empty", "--tls-cert, --tls-key and --tls-ca are empty"
+	const keys, tls = "--keys is empty", "--tls-cert is empty"
 	for line, want := range map[string]string{
 		"":                                 "",
 		"--keys=":                          keys,
 		"--keys= --insecure":               keys,
 		"--tls-cert= --tls-key= --tls-ca=": tls,
-		"--tls-ca= --insecure":             tls,
+		"--tls-ca= --insecure":             "--tls-ca is empty",
 	} {
 		s := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), strings.Fields(line)...)
 		s.stop(t)
