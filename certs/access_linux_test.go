@@ -70,10 +70,14 @@ func TestCreate_KeepsTheOwnerWherePermitted(t *testing.T) {
 		if err := os.Chown(f.Key, 1234, c.group); err != nil {
 			t.Skipf("NOT TESTED: only root can change the owner of a file: %v", err)
 		}
+		succeed(t, os.Chown(f.Cert, 1234, c.group), os.Chmod(f.Cert, 0o640))
 		succeed(t, os.Chmod(f.Key, c.mode), os.Chmod(filepath.Join(dir, "ca-key.pem"), 0o644))
 		succeed(t, os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o777), createAs(c.user, dir))
 		if got := accessOf(t, f.Key); got != c.want {
 			t.Errorf("user %d renewed a key with 1234:%d %o, and it has %s, want %s", c.user, c.group, c.mode, got, c.want)
+		}
+		if got := accessOf(t, f.Cert); c.user != 0 && got != "77:77 644" {
+			t.Errorf("user %d renewed the certificate of another user, and it has %s, want it to be public", c.user, got)
 		}
 	}
 }
@@ -110,15 +114,16 @@ func TestCreate_KeepsTheACL(t *testing.T) {
 	}
 }
 
-// The target of the link is readable for all, but only inside a private directory.
-func TestCreate_ReplacesALinkWithAPrivateKey(t *testing.T) {
+// The target may rely on the protection of its directory, so its permissions must not pass to a file
+// in the place of the link.
+func TestCreate_ReplacesTheTargetOfALink(t *testing.T) {
 	dir, target := t.TempDir(), filepath.Join(t.TempDir(), "key.pem")
 	f := create(t, dir, "n1")
-	want := accessOf(t, f.Key)
-	succeed(t, os.Rename(f.Key, target), os.Chmod(target, 0o644), os.Symlink(target, f.Key))
-	create(t, dir, "n1")
-	if got := accessOf(t, f.Key); got != want {
-		t.Errorf("the renewed key has %s, want %s", got, want)
+	succeed(t, os.Rename(f.Key, target), os.Chmod(target, 0o640), os.Symlink(target, f.Key))
+	want := accessOf(t, target)
+	open(t, create(t, dir, "n1")) // fails unless the key matches the new certificate
+	if to, err := os.Readlink(f.Key); to != target || accessOf(t, target) != want {
+		t.Errorf("the key links to %q (error %v) with %s, want %q with %s", to, err, accessOf(t, f.Key), target, want)
 	}
 }
 

@@ -2,9 +2,6 @@
 
 package replace
 
-import (
-	"io/fs"
-	"os"
-)
+import "io/fs"
 
-func chownLike(*os.File, fs.FileInfo) bool { return true }
+func ownerOf(fs.FileInfo) (owner, group int) { return -1, -1 }

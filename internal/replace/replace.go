@@ -14,6 +14,7 @@ import (
 
 // File writes and fsyncs a temporary file with fill, and then renames it to path. The new file keeps
 // the access of the previous file; see [KeepAccess]. If there is none, it has the permissions perm.
+// It also has them if they let everyone read, and the previous readers could otherwise lose access.
 func File(path string, perm fs.FileMode, fill func(*os.File) error) error {
 	if old, err := os.Lstat(path); err == nil && old.IsDir() {
 		return &fs.PathError{Op: "replace", Path: path, Err: syscall.EISDIR}
@@ -23,42 +24,43 @@ func File(path string, perm fs.FileMode, fill func(*os.File) error) error {
 		return err
 	}
 	defer os.Remove(tmp.Name()) // has no effect after the rename
-	_ = tmp.Chmod(perm)         // some file systems have no permissions
-	KeepAccess(tmp, path)
+	usePerm := true
+	if old, err := os.Stat(path); err == nil && old.Mode().IsRegular() {
+		complete, _ := KeepAccess(tmp, path, old) // some file systems have no permissions
+		usePerm = !complete && perm&0o004 != 0
+	}
+	if usePerm {
+		_ = tmp.Chmod(perm)
+	}
 	if err := errors.Join(fill(tmp), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
 	return oserr.RetryWhileOpen(func() error { return os.Rename(tmp.Name(), path) })
 }
 
-// KeepAccess gives f the owner, group and permissions of the regular file at path, if there is one.
-// On Linux, that includes its access control list (ACL). Whatever the caller may not set is left out
-// in a way that lets no further user read f.
-//
-// If path is a symbolic link, f gains no permissions, because the link's target may rely on the
-// protection of its own directory.
-func KeepAccess(f *os.File, path string) {
-	old, errOld := os.Stat(path)
-	own, errOwn := f.Stat()
-	if errOld != nil || errOwn != nil || !old.Mode().IsRegular() {
-		return
+// Target follows the symbolic links in path if they lead to a regular file. Otherwise it returns path.
+// [File] itself replaces a link, not its target.
+func Target(path string) string {
+	target, errLinks := filepath.EvalSymlinks(path)
+	if info, err := os.Stat(target); errLinks == nil && err == nil && info.Mode().IsRegular() {
+		return target
 	}
-	mode := KeepOwner(f, old)
-	if _, err := os.Readlink(path); err == nil {
-		mode &= own.Mode()
-	} else if mode != old.Mode().Perm() || !keepACL(f, path) {
-		mode = withoutGroup(mode)
-	}
-	_ = f.Chmod(mode)
+	return path
 }
 
-// KeepOwner gives f the owner and the group of old, as far as the caller may set them. It returns the
-// permissions of old, which it reduces if f has a different group.
-func KeepOwner(f *os.File, old fs.FileInfo) fs.FileMode {
-	if !chownLike(f, old) {
-		return withoutGroup(old.Mode().Perm())
+// KeepAccess gives f the owner, group and permissions of old, which is the file at path. On Linux, that
+// includes its access control list (ACL). If the caller may not set all of these, complete is false, and
+// no further user can read f. An error means that the permissions could not be set.
+func KeepAccess(f *os.File, path string, old fs.FileInfo) (complete bool, err error) {
+	owner, group := ownerOf(old)
+	mode := old.Mode().Perm()
+	sameGroup := f.Chown(-1, group) == nil && keepACL(f, path)
+	if !sameGroup {
+		mode = withoutGroup(mode)
 	}
-	return old.Mode().Perm()
+	err = f.Chmod(mode)
+	sameOwner := f.Chown(owner, -1) == nil // last, because the caller may not be able to change f afterwards
+	return sameGroup && sameOwner, err
 }
 
 // withoutGroup gives the group and the other users only the permissions that both have, so it no longer

@@ -94,7 +94,9 @@ func (d *directory) text(name string) string {
 func (d *directory) write(name, content string) error {
 	f, err := os.Create(d.path(temporaryFile))
 	if err == nil {
-		replace.KeepAccess(f, d.path(name))
+		if old, err := os.Stat(d.path(name)); err == nil {
+			_, _ = replace.KeepAccess(f, d.path(name), old) // some file systems have no permissions
+		}
 		_, err = f.WriteString(content)
 		err = cmp.Or(err, f.Close())
 	}
