@@ -18,7 +18,7 @@ type backgroundJob struct {
 
 func startInBackground(t *testing.T, s *server, command string) backgroundJob {
 	t.Helper()
-	env := append(atTerminal(t, s), "SUDO_COMMAND=", "HISTFILE=")
+	env := append(atTerminal(t, s), "HISTFILE=")
 	j := backgroundJob{shell: startInTerminal(t, env, "bash", "--norc", "--noprofile", "-i"), log: filepath.Join(t.TempDir(), "log")}
 	j.shell.until("prompt> ")
 	j.shell.types(command + " >'" + j.log + "' 2>&1 &\n")
@@ -56,6 +56,17 @@ func (j backgroundJob) ends() {
 	j.shell.await("the job ends", func() bool { return !alive(j.pid) })
 }
 
+// logOutAndHangUp ends the shell, and later sends HUP to the job. The job gives no sign when it forgets
+// its terminal, which takes 2.5 s.
+func (j backgroundJob) logOutAndHangUp(t *testing.T) {
+	t.Helper()
+	j.shell.types("exit\n")
+	j.shell.status()
+	if code := launchCommand(t, nil, "sh", "-c", "sleep 6; kill -HUP "+strconv.Itoa(j.pid)).code(t); code != 0 {
+		t.Fatalf("the job did not survive the logout:\n%s", j.output())
+	}
+}
+
 // startStandby starts elect in the background, and waits until it is in the queue of the lease x.
 func startStandby(t *testing.T) (*server, backgroundJob) {
 	t.Helper()
@@ -70,10 +81,7 @@ func TestHangUp_AfterALogout_ReloadsANode(t *testing.T) {
 	t.Parallel()
 	j := startInBackground(t, &server{}, "lh "+strings.Join(serveArguments(t), " "))
 	j.prints("serving")
-	j.shell.types("exit\n")
-	j.shell.status()
-	// The node gives no sign when it forgets its terminal, which takes 2.5 s.
-	launchCommand(t, nil, "sh", "-c", "sleep 6; kill -HUP "+strconv.Itoa(j.pid)).code(t)
+	j.logOutAndHangUp(t)
 	j.prints("received HUP")
 	j.signal(t, syscall.SIGTERM)
 	j.ends()
@@ -82,10 +90,10 @@ func TestHangUp_AfterALogout_ReloadsANode(t *testing.T) {
 	}
 }
 
-func TestHangUp_AtAnOpenTerminal_KeepsAStandby(t *testing.T) {
+func TestHangUp_AfterALogout_KeepsAStandby(t *testing.T) {
 	t.Parallel()
 	s, j := startStandby(t)
-	j.signal(t, syscall.SIGHUP)
+	j.logOutAndHangUp(t)
 	s.revoke(t, "x")
 	j.prints("leads")
 	j.ends()

@@ -44,9 +44,9 @@
 //	the grace period        exec ends by that signal, because the job is unfinished. On macOS,
 //	                        Control-C reaches the remaining processes but does not end the period.
 //
-//	HUP during the wait     Exec ends. Elect ignores the signal unless its terminal closes, so that
-//	for the lease           reloading a service does not end the instances that are waiting.
-//	                        hangup.go has the exact rule.
+//	HUP during the wait     Exec ends. Elect ignores the signal if it has no terminal, as after a
+//	for the lease           logout, so that reloading a service does not end the instances that are
+//	                        waiting. hangup.go has the exact rule.
 //
 // The monitor finds out who received a signal: a signal that the monitor also received was sent to
 // the group. If the helpers and the command were paused too, and the deadline has passed, the guard

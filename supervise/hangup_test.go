@@ -27,19 +27,16 @@ func atTerminal(t *testing.T) (context.Context, *Signals, func(terminalState)) {
 	return ctx, s, set
 }
 
-// services has the first three rows of the table in hangup.go.
-var services = map[string]func(*Signals){
-	"reloads":    func(s *Signals) { s.ReloadOnHangUp() },
-	"runs a job": func(s *Signals) { _, _ = s.jobStarts() },
-	"stands by":  (*Signals).StandBy,
-}
-
-func TestHangUp_StopsAServiceOnlyAsItsTerminalCloses(t *testing.T) {
-	t.Setenv("SUDO_COMMAND", "")
+func TestHangUp_StopsAServiceOnlyIfItMayMeanAClosedTerminal(t *testing.T) {
+	services := map[string]func(*Signals){
+		"reloads":    func(s *Signals) { s.ReloadOnHangUp() },
+		"runs a job": func(s *Signals) { _, _ = s.jobStarts() },
+		"stands by":  (*Signals).StandBy,
+	}
 	const hangUp, never = time.Minute, time.Hour
 	for name, c := range map[string]struct {
 		disconnect, leaderExit time.Duration
-		stops                  bool
+		stopsReloader          bool
 	}{
 		"open":                        {never, never, false},
 		"closed just before":          {hangUp - 1900*time.Millisecond, hangUp - 1900*time.Millisecond, true},
@@ -60,8 +57,9 @@ func TestHangUp_StopsAServiceOnlyAsItsTerminalCloses(t *testing.T) {
 				time.Sleep(hangUp)
 				s.Handle(syscall.SIGHUP)
 				time.Sleep(time.Minute)
-				if stopped := ctx.Err() != nil; stopped != c.stops {
-					t.Errorf("terminal %s, process %s: after HUP, stopped is %v, want %v", name, service, stopped, c.stops)
+				want := c.stopsReloader || service != "reloads" && c.leaderExit > hangUp
+				if stopped := ctx.Err() != nil; stopped != want {
+					t.Errorf("terminal %s, process %s: after HUP, stopped is %v, want %v", name, service, stopped, want)
 				}
 			})
 		}
@@ -74,35 +72,6 @@ func TestHangUp_StopsAnyOtherProcess(t *testing.T) {
 	if ctx.Err() == nil {
 		t.Error("HUP did not stop a process that is not a service")
 	}
-}
-
-func TestHangUp_UnderSudoNeedsNoClosingTerminal(t *testing.T) {
-	t.Setenv("SUDO_COMMAND", "leasehold")
-	for service, become := range services {
-		synctest.Test(t, func(t *testing.T) {
-			ctx, s, _ := atTerminal(t)
-			become(s)
-			s.Handle(syscall.SIGHUP)
-			if stopped, want := ctx.Err() != nil, service != "reloads"; stopped != want {
-				t.Errorf("process %s: after HUP, stopped is %v, want %v", service, stopped, want)
-			}
-		})
-	}
-}
-
-func TestHangUp_ReachesAJobThatStartsBeforeTheTerminalCloses(t *testing.T) {
-	t.Setenv("SUDO_COMMAND", "")
-	synctest.Test(t, func(t *testing.T) {
-		_, s, set := atTerminal(t)
-		s.StandBy()
-		s.Handle(syscall.SIGHUP)
-		job, err := s.jobStarts()
-		set(noTerminal)
-		time.Sleep(time.Second)
-		if err != nil || len(job) != 1 {
-			t.Errorf("the job got %d signals (error %v), want one HUP", len(job), err)
-		}
-	})
 }
 
 // The process is suspended just after it has noticed that its terminal has closed. It handles the
