@@ -13,6 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// These attributes hold the ACL of a file, and the ACL that a directory gives to new files.
+const ownACL, inheritedACL = "system.posix_acl_access", "system.posix_acl_default"
+
 func succeed(t *testing.T, errs ...error) {
 	t.Helper()
 	if err := errors.Join(errs...); err != nil {
@@ -57,10 +60,13 @@ func TestCreate_KeepsTheOwnerWherePermitted(t *testing.T) {
 	for _, c := range []struct {
 		user, group int // who renews, and the group of the previous key
 		mode        os.FileMode
+		acl         bool
 		want        string
 	}{
 		{user: 0, group: 4321, mode: 0o640, want: "1234:4321 640"},
 		{user: 77, group: 77, mode: 0o640, want: "77:77 640"},
+		{user: 77, group: 77, mode: 0o040, want: "77:77 440"},
+		{user: 77, group: 4321, mode: 0o644, acl: true, want: "77:77 600"},
 		{user: 77, group: 4321, mode: 0o640, want: "77:77 600"},
 		{user: 77, group: 4321, mode: 0o604, want: "77:77 600"}, // group 4321 must stay excluded
 		{user: 77, group: 4321, mode: 0o644, want: "77:77 644"},
@@ -69,6 +75,9 @@ func TestCreate_KeepsTheOwnerWherePermitted(t *testing.T) {
 		f := create(t, dir, "n1")
 		if err := os.Chown(f.Key, 1234, c.group); err != nil {
 			t.Skipf("NOT TESTED: only root can change the owner of a file: %v", err)
+		}
+		if c.acl && unix.Setxattr(f.Key, ownACL, readableByOneUser(), 0) != nil {
+			continue // TestCreate_KeepsTheACL reports that this file system has no ACLs
 		}
 		succeed(t, os.Chown(f.Cert, 1234, c.group), os.Chmod(f.Cert, 0o640))
 		succeed(t, os.Chmod(f.Key, c.mode), os.Chmod(filepath.Join(dir, "ca-key.pem"), 0o644))
@@ -95,35 +104,34 @@ func readableByOneUser() []byte {
 }
 
 func TestCreate_KeepsTheACL(t *testing.T) {
-	const own, inherited = "system.posix_acl_access", "system.posix_acl_default"
 	dir := t.TempDir()
 	with, without := create(t, dir, "with"), create(t, dir, "without")
-	if err := unix.Setxattr(with.Key, own, readableByOneUser(), 0); err != nil {
+	if err := unix.Setxattr(with.Key, ownACL, readableByOneUser(), 0); err != nil {
 		t.Skipf("NOT TESTED: this file system has no ACLs: %v", err)
 	}
 	create(t, dir, "with")
 	acl := make([]byte, len(readableByOneUser()))
-	if _, err := unix.Getxattr(with.Key, own, acl); err != nil || !bytes.Equal(acl, readableByOneUser()) {
+	if _, err := unix.Getxattr(with.Key, ownACL, acl); err != nil || !bytes.Equal(acl, readableByOneUser()) {
 		t.Errorf("the renewed key has the ACL %x (error %v), want %x", acl, err, readableByOneUser())
 	}
 
-	succeed(t, os.Chmod(without.Key, 0o640), unix.Setxattr(dir, inherited, readableByOneUser(), 0))
+	succeed(t, os.Chmod(without.Key, 0o640), unix.Setxattr(dir, inheritedACL, readableByOneUser(), 0))
 	create(t, dir, "without")
-	if _, err := unix.Getxattr(without.Key, own, acl); !errors.Is(err, unix.ENODATA) {
+	if _, err := unix.Getxattr(without.Key, ownACL, acl); !errors.Is(err, unix.ENODATA) {
 		t.Errorf("the renewed key has the ACL of its directory (error %v), want no ACL as before", err)
 	}
 }
 
-// The target may rely on the protection of its directory, so its permissions must not pass to a file
-// in the place of the link.
-func TestCreate_ReplacesTheTargetOfALink(t *testing.T) {
+// The target is readable for all, but only inside a private directory.
+func TestCreate_ReplacesALinkWithAPrivateKey(t *testing.T) {
 	dir, target := t.TempDir(), filepath.Join(t.TempDir(), "key.pem")
 	f := create(t, dir, "n1")
-	succeed(t, os.Rename(f.Key, target), os.Chmod(target, 0o640), os.Symlink(target, f.Key))
-	want := accessOf(t, target)
-	open(t, create(t, dir, "n1")) // fails unless the key matches the new certificate
-	if to, err := os.Readlink(f.Key); to != target || accessOf(t, target) != want {
-		t.Errorf("the key links to %q (error %v) with %s, want %q with %s", to, err, accessOf(t, f.Key), target, want)
+	_ = os.Chown(f.Key, 1234, 4321) // works only for root
+	want := accessOf(t, f.Key)
+	succeed(t, os.Rename(f.Key, target), os.Chmod(target, 0o644), os.Symlink(target, f.Key))
+	create(t, dir, "n1")
+	if got := accessOf(t, f.Key); got != want {
+		t.Errorf("the renewed key has %s, want %s", got, want)
 	}
 }
 

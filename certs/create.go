@@ -35,9 +35,9 @@ const (
 
 // Create issues a node certificate for the given host names or IP addresses, and for localhost. It
 // writes HOST.pem and HOST-key.pem into dir, where HOST is the first host, and replaces existing
-// files. They keep their permissions and, if the caller may set them, their owner and group. If a file
-// is a symbolic link, its target is replaced. The first call for a directory also creates the CA, which
-// later calls reuse.
+// files. They keep their permissions and, if the caller may set them, their owner and group. A symbolic
+// link to a key is replaced by a file that only the key's owner can read. The first call for a directory
+// also creates the CA, which later calls reuse.
 func Create(dir string, hosts ...string) (certFile string, err error) {
 	issued, err := Issue(dir, hosts...)
 	return issued.File, err
@@ -172,11 +172,11 @@ func sign(template, parent *x509.Certificate, parentKey crypto.PrivateKey, base 
 // them. It writes both before it replaces either, so that a full disk leaves the previous pair intact.
 // The files do not match between the two renames; the node keeps its old pair during that time.
 func writePair(base string, cert, key []byte) error {
-	return replace.File(replace.Target(base+".pem"), 0o644, func(certFile *os.File) error {
+	return replace.File(base+".pem", 0o644, func(certFile *os.File) error {
 		if err := errors.Join(pem.Encode(certFile, &pem.Block{Type: "CERTIFICATE", Bytes: cert}), certFile.Sync()); err != nil {
 			return err
 		}
-		return replace.File(replace.Target(base+"-key.pem"), 0o600, func(keyFile *os.File) error {
+		return replace.Secret(base+"-key.pem", func(keyFile *os.File) error {
 			return pem.Encode(keyFile, &pem.Block{Type: "PRIVATE KEY", Bytes: key})
 		})
 	})

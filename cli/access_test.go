@@ -45,7 +45,7 @@ func TestEmptyFlags_ClientWarnsOfWhatTheyChange(t *testing.T) {
 	t.Parallel()
 	s, dir := startSingleNode(t), t.TempDir()
 	issueCertificate(t, dir)
-	const withoutTLS = "--ca is empty, so requests and API keys are sent without TLS"
+	const withoutTLS = "--ca is empty, so requests and API keys may be sent without TLS"
 	for _, c := range []struct{ line, key, ca, want string }{
 		{line: "list"},
 		{line: "list --key-file="},

@@ -19,7 +19,8 @@ func (p *program) certCommand() *urfave.Command {
 		Description: `The first HOST must be the host in the node's --address. Further HOSTs are other names or IP
 addresses of the node. The certificate is valid for one year. Run the same command again to
 renew it; the node loads the new certificate within a second. The files keep their permissions
-and, if you may set them, their owner and group.
+and, if you may set them, their owner and group. A symbolic link to a key is replaced by a file
+that only the owner of that key can read.
 
 The first run also creates the certificate authority (CA) that signs the certificates:
 ca.pem and ca-key.pem. Anyone who has ca-key.pem can act as a node, so do not copy it to the

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,7 +18,6 @@ import (
 	"leasehold/cluster/internal/membership"
 	"leasehold/cluster/internal/replica"
 	"leasehold/fsm"
-	"leasehold/internal/replace"
 	"leasehold/lease"
 )
 
@@ -67,8 +67,11 @@ func SaveBackup(path string, write func(io.Writer) error) (*lease.Table, error) 
 	if err == nil && !old.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s exists and is not a regular file", path)
 	}
+	if to, err := filepath.EvalSymlinks(path); err == nil {
+		path = to
+	}
 	var state *lease.Table
-	err = disk.ReplaceFile(replace.Target(path), func(file *os.File) error {
+	err = disk.ReplaceFile(path, func(file *os.File) error {
 		if err := write(file); err != nil {
 			return err
 		}

@@ -9,11 +9,10 @@ import (
 
 const aclAttribute = "system.posix_acl_access"
 
-// keepACL gives f the ACL of the file at path, and reports whether it has succeeded. The permissions
-// alone would not do: in a file with an ACL, those of the group are the limit for the ACL's entries.
-func keepACL(f *os.File, path string) bool {
-	acl := readACL(path)
-	if len(acl) == 0 {
+// setACL gives f exactly this ACL, and reports whether it has succeeded. The permissions alone would not
+// do: in a file with an ACL, those of the group are the limit for the ACL's entries.
+func setACL(f *os.File, acl []byte) bool {
+	if acl == nil {
 		_ = unix.Fremovexattr(int(f.Fd()), aclAttribute) // f may have inherited an ACL from its directory
 	} else {
 		_ = unix.Fsetxattr(int(f.Fd()), aclAttribute, acl, 0)
@@ -21,7 +20,7 @@ func keepACL(f *os.File, path string) bool {
 	return bytes.Equal(readACL(f.Name()), acl)
 }
 
-// readACL returns nothing if the file or its file system has no ACL.
+// readACL returns nil if the file or its file system has no ACL.
 func readACL(path string) []byte {
 	acl := make([]byte, 64<<10) // the kernel's limit for an attribute
 	n, err := unix.Getxattr(path, aclAttribute, acl)

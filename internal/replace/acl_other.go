@@ -4,4 +4,6 @@ package replace
 
 import "os"
 
-func keepACL(*os.File, string) bool { return true }
+func setACL(*os.File, []byte) bool { return true }
+
+func readACL(string) []byte { return nil }

@@ -12,10 +12,42 @@ import (
 	"leasehold/internal/oserr"
 )
 
-// File writes and fsyncs a temporary file with fill, and then renames it to path. The new file keeps
-// the access of the previous file; see [KeepAccess]. If there is none, it has the permissions perm.
-// It also has them if they let everyone read, and the previous readers could otherwise lose access.
+// File atomically replaces the file at path with the content that fill writes. The new file keeps the
+// access of the previous file; see [KeepAccess]. If there is none, it has the permissions perm. It also
+// has them if they let everyone read, and the previous readers could otherwise lose access.
+//
+// A symbolic link is replaced, not followed, so that the owner of a directory cannot make root overwrite
+// other files. The link's target counts as the previous file.
 func File(path string, perm fs.FileMode, fill func(*os.File) error) error {
+	return write(path, func(f *os.File) error {
+		usePerm := true
+		if old, err := os.Stat(path); err == nil && old.Mode().IsRegular() {
+			complete, _ := KeepAccess(f, path, old) // some file systems have no permissions
+			usePerm = !complete && perm&0o004 != 0
+		}
+		if usePerm {
+			_ = f.Chmod(perm)
+		}
+		return fill(f)
+	})
+}
+
+// Secret is like [File] with the permissions 600. In the place of a symbolic link, however, only the
+// target's owner can read the new file, because the target may rely on the protection of its directory.
+func Secret(path string, fill func(*os.File) error) error {
+	if _, err := os.Readlink(path); err != nil {
+		return File(path, 0o600, fill)
+	}
+	return write(path, func(f *os.File) error {
+		if target, err := os.Stat(path); err == nil {
+			_ = f.Chown(ownerOf(target)) // only root can give a file away
+		}
+		return fill(f)
+	})
+}
+
+// write fills and fsyncs a temporary file, which has the permissions 600, and then renames it to path.
+func write(path string, fill func(*os.File) error) error {
 	if old, err := os.Lstat(path); err == nil && old.IsDir() {
 		return &fs.PathError{Op: "replace", Path: path, Err: syscall.EISDIR}
 	}
@@ -24,43 +56,31 @@ func File(path string, perm fs.FileMode, fill func(*os.File) error) error {
 		return err
 	}
 	defer os.Remove(tmp.Name()) // has no effect after the rename
-	usePerm := true
-	if old, err := os.Stat(path); err == nil && old.Mode().IsRegular() {
-		complete, _ := KeepAccess(tmp, path, old) // some file systems have no permissions
-		usePerm = !complete && perm&0o004 != 0
-	}
-	if usePerm {
-		_ = tmp.Chmod(perm)
-	}
 	if err := errors.Join(fill(tmp), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
 	return oserr.RetryWhileOpen(func() error { return os.Rename(tmp.Name(), path) })
 }
 
-// Target follows the symbolic links in path if they lead to a regular file. Otherwise it returns path.
-// [File] itself replaces a link, not its target.
-func Target(path string) string {
-	target, errLinks := filepath.EvalSymlinks(path)
-	if info, err := os.Stat(target); errLinks == nil && err == nil && info.Mode().IsRegular() {
-		return target
-	}
-	return path
-}
-
 // KeepAccess gives f the owner, group and permissions of old, which is the file at path. On Linux, that
 // includes its access control list (ACL). If the caller may not set all of these, complete is false, and
-// no further user can read f. An error means that the permissions could not be set.
+// no user but the caller gains access. An error means that the permissions could not be set.
 func KeepAccess(f *os.File, path string, old fs.FileInfo) (complete bool, err error) {
 	owner, group := ownerOf(old)
-	mode := old.Mode().Perm()
-	sameGroup := f.Chown(-1, group) == nil && keepACL(f, path)
-	if !sameGroup {
+	mode, acl := old.Mode().Perm(), readACL(path)
+	sameGroup := f.Chown(-1, group) == nil && setACL(f, acl)
+	switch {
+	case sameGroup:
+	case acl != nil:
+		mode &= 0o700 // the ACL may have excluded any user
+	default:
 		mode = withoutGroup(mode)
 	}
 	err = f.Chmod(mode)
-	sameOwner := f.Chown(owner, -1) == nil // last, because the caller may not be able to change f afterwards
-	return sameGroup && sameOwner, err
+	if f.Chown(owner, -1) != nil { // last, because the caller may not be able to change f afterwards
+		return false, f.Chmod(mode | 0o400) // the caller is the owner now
+	}
+	return sameGroup, err
 }
 
 // withoutGroup gives the group and the other users only the permissions that both have, so it no longer
