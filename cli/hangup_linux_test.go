@@ -101,11 +101,13 @@ func TestHangUp_AfterALogout_KeepsAStandby(t *testing.T) {
 
 func TestHangUp_ClosedTerminal_StopsAStandby(t *testing.T) {
 	t.Parallel()
-	for _, suspended := range []bool{false, true} {
+	for _, suspend := range []string{"", "kill -STOP %1; wait %1; "} {
 		_, j := startStandby(t)
-		if suspended {
-			j.signal(t, syscall.SIGSTOP)
-			j.shell.await("elect is suspended", func() bool { return stateOf(j.pid) == "T" })
+		// At its prompt, the shell may take the closing for the end of its input, and send no HUP.
+		j.shell.types(suspend + "sh -c 'echo \"bus\"y; exec sleep 100'\n")
+		j.shell.until("busy")
+		if state := stateOf(j.pid); suspend != "" && state != "T" {
+			t.Fatalf("elect has the state %q, want it suspended", state)
 		}
 		j.shell.keys.Close()
 		j.ends()
