@@ -10,7 +10,7 @@ import (
 const aclAttribute = "system.posix_acl_access"
 
 // setACL gives f exactly this ACL, and reports whether it has succeeded. The permissions alone would not
-// do: in a file with an ACL, those of the group are the limit for the ACL's entries.
+// do: in a file with an ACL, the group's permissions are the limit for the ACL's entries.
 func setACL(f *os.File, acl []byte) bool {
 	if acl == nil {
 		_ = unix.Fremovexattr(int(f.Fd()), aclAttribute) // f may have inherited an ACL from its directory
