@@ -115,7 +115,7 @@ func dial(t *testing.T, servers ...string) *API {
 // within returns a context that ends after d of virtual time.
 func within(t *testing.T, d time.Duration) context.Context {
 	t.Helper()
-	if time.Now().Year() != 2000 { // the year in which the clock of a bubble starts
+	if time.Now().UTC().Year() != 2000 { // the year in which the clock of a bubble starts
 		t.Fatal("within was called outside a synctest bubble, where a busy machine can miss any deadline")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), d)

@@ -14,13 +14,13 @@ import (
 	"leasehold/lease"
 )
 
-const (
-	// bubbleYear is the year in which the clock of a synctest bubble starts.
-	bubbleYear = 2000
-	// shutdownTime is enough for a client to close while the server responds. The slowest step is
-	// the withdrawal of a cancelled acquire, which takes 300 ms.
-	shutdownTime = time.Second
-)
+// shutdownTime is enough for a client to close while the server responds. The slowest step is the
+// withdrawal of a cancelled acquire, which takes 300 ms.
+const shutdownTime = time.Second
+
+// isVirtual reports whether t comes from the clock of a synctest bubble. That clock starts at the
+// beginning of the year 2000 in UTC, when it is still 1999 in the zones further west.
+func isVirtual(t time.Time) bool { return t.UTC().Year() == 2000 }
 
 // Server is an in-memory leasehold server. It is safe for concurrent use.
 //
@@ -57,7 +57,7 @@ func (s *Server) cleanUp() {
 	}
 	// The time of a bubble stops after the last cleanup. A goroutine that closes its own client when
 	// t.Context ends would then block forever, and the bubble would panic.
-	if s.hasForeignClients.Load() && s.created.Year() == bubbleYear {
+	if s.hasForeignClients.Load() && isVirtual(s.created) {
 		time.Sleep(shutdownTime)
 	}
 }
@@ -93,7 +93,7 @@ func (s *Server) config(holder string) client.Config {
 	s.t.Helper()
 	// The time of a bubble cannot advance while a goroutine waits for a server outside the bubble, so
 	// the test would hang.
-	if time.Now().Year() == bubbleYear && s.created.Year() != bubbleYear {
+	if isVirtual(time.Now()) && !isVirtual(s.created) {
 		s.t.Fatalf("clienttest: the server was created outside this synctest bubble; call NewServer inside synctest.Test")
 	}
 	holder = cmp.Or(holder, client.NewHolder())
