@@ -107,7 +107,21 @@ func Compile(ctx context.Context, job *Job, args ...string) error {
 		return fmt.Errorf("a Go module could not be downloaded (%s); with a network connection, run \"go mod download\" in %s",
 			story.OneLine(output[len(output)-1]), job.Root)
 	}
-	return &Failure{Explanation: "Your code does not compile.", Output: output[max(len(output)-20, 0):]}
+	return &Failure{Explanation: "Your code does not compile.", Output: trimDirectory(job, output[max(len(output)-20, 0):])}
+}
+
+// trimDirectory removes job.Dir from the compiler's messages if it is outside the repository. The report
+// shortens long lines, so a long path would hide the error. The go command may print a relative path.
+func trimDirectory(job *Job, messages []string) []string {
+	relative, err := filepath.Rel(job.Root, job.Dir)
+	if err != nil || filepath.IsLocal(relative) {
+		return messages
+	}
+	for i, message := range messages {
+		message = strings.TrimPrefix(message, job.Dir+string(filepath.Separator))
+		messages[i] = strings.TrimPrefix(message, relative+string(filepath.Separator))
+	}
+	return messages
 }
 
 func isDownload(line string) bool { return strings.HasPrefix(line, "go: downloading ") }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -40,6 +41,17 @@ func TestCompile_AppliesAnOverlayBelowASymbolicLink(t *testing.T) {
 	err := Compile(t.Context(), job, "build", "-overlay", overlay, ".")
 	if _, failed := errors.AsType[*Failure](err); !failed {
 		t.Errorf("got %v, want the syntax error of the edited file", err)
+	}
+}
+
+func TestBuild_NamesAFileOutsideTheRepositoryWithoutItsDirectory(t *testing.T) {
+	job := newModule(t, map[string]string{"go.mod": "module m\n"})
+	job.Dir = t.TempDir()
+	writeFile(t, filepath.Join(job.Dir, "main.go"), "package main\nfunc main() { x() }\n")
+	const want = "main.go:2:15: undefined: x"
+	err := Build(t.Context(), job)
+	if failure, failed := errors.AsType[*Failure](err); !failed || !slices.Contains(failure.Output, want) {
+		t.Errorf("Build returned %#v, want a failure with the line %q", err, want)
 	}
 }
 
