@@ -5,6 +5,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -51,13 +52,13 @@ func TestEmptyFlags_ClientWarnsOfWhatTheyChange(t *testing.T) {
 		{line: "list --key-file="},
 		{line: "list --key-file=", key: "k", want: "--key-file is empty, so the API key in LEASEHOLD_KEY is used"},
 		{line: "list --ca=", want: withoutTLS},
-		{line: "inspect --ca= --data " + s.data, want: withoutTLS},
+		{line: "inspect --ca= --data " + strconv.Quote(s.data), want: withoutTLS},
 		{line: "list --ca= --timeout 1ms --server https://" + s.address, want: "--ca is empty, so all CAs of this system are trusted"},
 		{line: "list --ca= --timeout 1ms", ca: filepath.Join(dir, "ca.pem")},
 	} {
 		env := map[string]string{serversVariable: s.address, keyVariable: c.key, caVariable: c.ca}
 		var stderr output
-		code := Run(t.Context(), strings.Fields("leasehold "+c.line), io.Discard, &stderr, func(name string) string { return env[name] })
+		code := Run(t.Context(), splitLine("leasehold "+c.line), io.Discard, &stderr, func(name string) string { return env[name] })
 		if got := strings.Count(stderr.String(), "warning"); got != min(len(c.want), 1) || !strings.Contains(stderr.String(), c.want) {
 			t.Errorf("%+v printed %q, want only that warning", c, stderr.String())
 		}

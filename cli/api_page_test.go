@@ -342,7 +342,7 @@ func (w pageSetup) run(t *testing.T, nodes []*server, commands string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	defer cancel()
 	c := exec.CommandContext(ctx, "bash", "-u", "-c", strings.NewReplacer(toTest...).Replace(commands))
-	c.Env = slices.Concat(os.Environ(), []string{"http_proxy=", "https_proxy=", "ALL_PROXY="}, w.env)
+	c.Env = childEnv(w.env...)
 	c.WaitDelay = time.Second
 	printed, err := c.CombinedOutput()
 	if err != nil {

@@ -28,7 +28,7 @@ func TestElect_CampaignsAgain(t *testing.T) {
 	dir := t.TempDir()
 	// The first run of the command lasts until the lease is lost. The second run exits with 0, and
 	// the third with 9.
-	const script = `echo $LEASEHOLD_TOKEN; touch $0/$LEASEHOLD_TOKEN; case $(ls $0 | wc -l) in 1) exec sleep 100;; 2) exit 0;; *) exit 9;; esac`
+	const script = `echo $LEASEHOLD_TOKEN; touch "$0/$LEASEHOLD_TOKEN"; case $(ls "$0" | wc -l) in 1) exec sleep 100;; 2) exit 0;; *) exit 9;; esac`
 	p := launch(t, s.address, "elect", "--ttl", "5s", "--value", "here:1", "--holder", "h1", "jobs/a", "--", "sh", "-c", script, dir)
 	first, _ := strconv.ParseUint(p.line(t), 10, 64)
 	if line, want := observer.line(t), "h1  token "+strconv.FormatUint(first, 10)+"  here:1"; !strings.HasSuffix(line, want) {

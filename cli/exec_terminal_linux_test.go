@@ -157,13 +157,14 @@ func (x *terminal) status() syscall.WaitStatus {
 }
 
 // atTerminal returns an environment in which the command "lh" runs leasehold against the server.
+// An interactive shell uses neither the user's history nor the user's key bindings.
 func atTerminal(t *testing.T, s *server) []string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.Symlink(os.Args[0], filepath.Join(dir, "lh")); err != nil {
 		t.Fatal(err)
 	}
-	return asLeasehold(s.address, "PATH="+dir+":"+os.Getenv("PATH"), "PS1=prompt> ")
+	return asLeasehold(s.address, "PATH="+dir+":"+os.Getenv("PATH"), "PS1=prompt> ", "HISTFILE=", "INPUTRC=/dev/null")
 }
 
 // eachWay runs a test three times: with a plain command, under exec and under elect. The plain run

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -69,13 +71,27 @@ func (r result) expect(t *testing.T, code int, stdout, stderr string) {
 	}
 }
 
+var lineWord = regexp.MustCompile(`"(\\.|[^"\\])*"|\S+`)
+
+// splitLine splits a command line at spaces, except inside a word that [strconv.Quote] has quoted. A
+// temporary path must be quoted, because TMPDIR can contain spaces.
+func splitLine(line string) []string {
+	words := lineWord.FindAllString(line, -1)
+	for i, word := range words {
+		if unquoted, err := strconv.Unquote(word); err == nil {
+			words[i] = unquoted
+		}
+	}
+	return words
+}
+
 // expectLine runs a command line and checks its result. The word TIME in the line stands for how
 // long the command runs. It is first replaced by 1s. If the result is then unexpected, as it can be
 // on a busy machine, the line runs again with 10s.
 func expectLine(t *testing.T, server, line string, code int, stdout, stderr string) result {
 	t.Helper()
 	runFor := func(d string) result {
-		return run(t, server, strings.Fields(strings.Replace(line, " TIME", " "+d, 1))...)
+		return run(t, server, splitLine(strings.Replace(line, " TIME", " "+d, 1))...)
 	}
 	r := runFor("1s")
 	expected := r.code == code && strings.Contains(r.stdout, stdout) && strings.Contains(r.stderr, stderr)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -49,7 +50,7 @@ func TestRun_SignalInterruptsABlockedFileRead(t *testing.T) {
 			t.Parallel()
 			var p *process
 			pipeTo(t, func(fifo string) {
-				p = launch(t, unusedAddress(t), strings.Fields(strings.Replace(line, "FIFO", fifo, 1))...)
+				p = launch(t, unusedAddress(t), splitLine(strings.Replace(line, "FIFO", strconv.Quote(fifo), 1))...)
 			})
 			p.signal(t, syscall.SIGTERM)
 			if code := p.code(t); code != exitSignal+int(syscall.SIGTERM) {

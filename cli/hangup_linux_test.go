@@ -16,12 +16,15 @@ type backgroundJob struct {
 	log   string // the file with its output
 }
 
-func startInBackground(t *testing.T, s *server, command string) backgroundJob {
+// startInBackground starts leasehold with the arguments. It types no paths, because the shell's line
+// editor interprets some characters.
+func startInBackground(t *testing.T, s *server, args ...string) backgroundJob {
 	t.Helper()
-	env := append(atTerminal(t, s), "HISTFILE=")
-	j := backgroundJob{shell: startInTerminal(t, env, "bash", "--norc", "--noprofile", "-i"), log: filepath.Join(t.TempDir(), "log")}
+	j := backgroundJob{log: filepath.Join(t.TempDir(), "log")}
+	env := append(atTerminal(t, s), "LOG="+j.log)
+	j.shell = startInTerminal(t, env, "bash", append([]string{"--norc", "--noprofile", "-i", "-s"}, args...)...)
 	j.shell.until("prompt> ")
-	j.shell.types(command + " >'" + j.log + "' 2>&1 &\n")
+	j.shell.types(`lh "$@" >"$LOG" 2>&1 &` + "\n")
 	j.shell.until(`\[1\] \d+\s`)
 	_, rest, _ := strings.Cut(j.shell.shown.String(), "[1] ")
 	j.pid, _ = strconv.Atoi(strings.Fields(rest)[0])
@@ -62,7 +65,7 @@ func (j backgroundJob) logOutAndHangUp(t *testing.T) {
 	t.Helper()
 	j.shell.types("exit\n")
 	j.shell.status()
-	if code := launchCommand(t, nil, "sh", "-c", "sleep 6; kill -HUP "+strconv.Itoa(j.pid)).code(t); code != 0 {
+	if code := launchCommand(t, childEnv(), "sh", "-c", "sleep 6; kill -HUP "+strconv.Itoa(j.pid)).code(t); code != 0 {
 		t.Fatalf("the job did not survive the logout:\n%s", j.output())
 	}
 }
@@ -72,14 +75,14 @@ func startStandby(t *testing.T) (*server, backgroundJob) {
 	t.Helper()
 	s := startSingleNode(t)
 	s.acquire(t, "x")
-	j := startInBackground(t, s, "lh elect x -- sh -c 'echo leads; exit 3'")
+	j := startInBackground(t, s, "elect", "x", "--", "sh", "-c", "echo leads; exit 3")
 	s.until(t, "elect waits", func() bool { return s.lease(t, "x").Waiters > 0 })
 	return s, j
 }
 
 func TestHangUp_AfterALogout_ReloadsANode(t *testing.T) {
 	t.Parallel()
-	j := startInBackground(t, &server{}, "lh "+strings.Join(serveArguments(t), " "))
+	j := startInBackground(t, &server{}, serveArguments(t)...)
 	j.prints("serving")
 	j.logOutAndHangUp(t)
 	j.prints("received HUP")

@@ -24,7 +24,9 @@ func expectPasted(t *testing.T, output, label string, want ...string) {
 	t.Helper()
 	_, line, _ := strings.Cut(output, label)
 	line, _, _ = strings.Cut(line, "\n")
-	words, err := exec.CommandContext(t.Context(), "sh", "-c", `printf '%s\n' `+line).Output()
+	shell := exec.CommandContext(t.Context(), "sh", "-c", `printf '%s\n' `+line)
+	shell.Env = childEnv()
+	words, err := shell.Output()
 	if got := strings.Split(strings.TrimSpace(string(words)), "\n"); err != nil || !slices.Equal(got, want) {
 		t.Errorf("a shell reads %q (%v), want %q; the output was:\n%s", got, err, want, output)
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -35,18 +36,18 @@ func TestKeys_AreEnforcedAndNeverLogged(t *testing.T) {
 		stdout, stderr string
 	}{
 		{"list", exitError, "", "unauthenticated: this node requires an API key; send the key in the header X-Leasehold-Key\npass an API key with --key-file or LEASEHOLD_KEY\n"},
-		{"list --key-file " + unknown, exitError, "", "is unknown\nthe API key that was read from " + unknown + " was sent and refused;"},
+		{"list --key-file " + strconv.Quote(unknown), exitError, "", "is unknown\nthe API key that was read from " + unknown + " was sent and refused;"},
 		{"status", exitError, "refuses", "unauthenticated: "},
-		{"list --key-file " + keys, exitUsage, "", "has several lines"},
+		{"list --key-file " + strconv.Quote(keys), exitUsage, "", "has several lines"},
 		{"list --key-file none", exitUsage, "", "--key-file: open none"},
-		{"acquire --holder w1 --key-file " + nightly + " jobs/a", exitDone, "token       4\n", ""},
-		{"acquire --key-file " + nightly + " other/a", exitError, "", "forbidden: the API key does not allow this request: key nightly has the permission \"write jobs/\", which does not cover the name other/a\n"},
-		{"revoke --token 4 --reason x --key-file " + nightly + " jobs/a", exitError, "", "but this endpoint needs the role admin\n"},
-		{"revoke --token 4 --reason x --key-file " + ops + " jobs/a", exitDone, "revoked", ""},
-		{"renew --holder w1 --token 4 --key-file " + nightly + " jobs/a", exitLost, "", "x (by ops)"},
-		{"bench --clients 1 --duration TIME --warmup 0s --key-file " + ops, exitDone, "ops/s", ""},
-		{"stopwatch --for TIME --key-file " + ops, exitDone, "leads in term", ""},
-		{"inspect --limit 4 --data " + s.data + " --key-file " + nightly, exitDone, "read from the running node", ""},
+		{"acquire --holder w1 --key-file " + strconv.Quote(nightly) + " jobs/a", exitDone, "token       4\n", ""},
+		{"acquire --key-file " + strconv.Quote(nightly) + " other/a", exitError, "", "forbidden: the API key does not allow this request: key nightly has the permission \"write jobs/\", which does not cover the name other/a\n"},
+		{"revoke --token 4 --reason x --key-file " + strconv.Quote(nightly) + " jobs/a", exitError, "", "but this endpoint needs the role admin\n"},
+		{"revoke --token 4 --reason x --key-file " + strconv.Quote(ops) + " jobs/a", exitDone, "revoked", ""},
+		{"renew --holder w1 --token 4 --key-file " + strconv.Quote(nightly) + " jobs/a", exitLost, "", "x (by ops)"},
+		{"bench --clients 1 --duration TIME --warmup 0s --key-file " + strconv.Quote(ops), exitDone, "ops/s", ""},
+		{"stopwatch --for TIME --key-file " + strconv.Quote(ops), exitDone, "leads in term", ""},
+		{"inspect --limit 4 --data " + strconv.Quote(s.data) + " --key-file " + strconv.Quote(nightly), exitDone, "read from the running node", ""},
 	} {
 		expectLine(t, s.address, tt.line, tt.code, tt.stdout, tt.stderr)
 	}

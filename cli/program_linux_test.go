@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -69,7 +68,7 @@ func launch(t *testing.T, server string, args ...string) *process {
 // asLeasehold returns an environment in which the test binary runs as leasehold and uses the given
 // servers.
 func asLeasehold(server string, more ...string) []string {
-	return slices.Concat(os.Environ(), []string{asProgram + "=1", serversVariable + "=" + server}, more)
+	return append(childEnv(asProgram+"=1", serversVariable+"="+server), more...)
 }
 
 // launchCommand starts any command, usually a shell that runs leasehold.

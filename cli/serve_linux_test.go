@@ -2,6 +2,8 @@ package cli
 
 import (
 	"bytes"
+	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"net"
@@ -230,5 +232,55 @@ func TestServe_StopsWhenItsTerminalCloses(t *testing.T) {
 	x.keys.Close()
 	if status := x.status(); !status.Exited() || status.ExitStatus() != exitDone {
 		t.Errorf("the node ended with status %#x, want an orderly stop", status)
+	}
+}
+
+// The first of three nodes reports READY to systemd immediately, and then reports which members it
+// is waiting for. If it waited for a leader first, systemd's start timeout would kill it.
+func TestServe_NotifiesSystemdBeforeThereIsALeader(t *testing.T) {
+	t.Parallel()
+	// An abstract socket needs no file. The path of a socket is limited to 107 bytes, which a path in
+	// TMPDIR can exceed.
+	dir, socket := t.TempDir(), "@leasehold-"+rand.Text()
+	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer systemd.Close()
+	receive := func() string {
+		_ = systemd.SetReadDeadline(time.Now().Add(testTimeout))
+		b := make([]byte, 4096)
+		n, err := systemd.Read(b)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(b[:n])
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ended := make(chan int, 1)
+	address, second, third := unusedAddress(t), unusedAddress(t), unusedAddress(t)
+	go func() {
+		ended <- Run(ctx, []string{
+			"leasehold", "serve", "--id", "n1", "--address", address, "--data", filepath.Join(dir, "data"),
+			"--cluster", "n1=" + address + ",n2=" + second + ",n3=" + third,
+		}, io.Discard, io.Discard, func(name string) string { return map[string]string{socketVariable: socket}[name] })
+	}()
+	if first := receive(); !strings.HasPrefix(first, "READY=1\nSTATUS=") {
+		t.Errorf("the first notification is %q, want READY=1 and a status", first)
+	}
+	for status := ""; !strings.Contains(status, "waiting for n2 ("+second+"), n3 ("+third+")"); {
+		status = receive()
+		if !strings.HasPrefix(status, "STATUS=") {
+			t.Fatalf("the notification is %q, want a status", status)
+		}
+	}
+	cancel()
+	for state := ""; state != "STOPPING=1"; {
+		state = receive()
+	}
+	if code := <-ended; code != exitDone {
+		t.Errorf("exit code %d, want %d", code, exitDone)
 	}
 }

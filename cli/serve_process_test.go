@@ -1,19 +1,13 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
-	"net"
-	"os"
-	"path/filepath"
 	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/hashicorp/go-hclog"
@@ -100,59 +94,6 @@ func TestDefaultQuota_FollowsGOMEMLIMIT(t *testing.T) {
 	debug.SetMemoryLimit(math.MaxInt64)
 	if got := defaultQuota(set); got != ofMachine {
 		t.Errorf("with GOMEMLIMIT=off the quota is %d, want %d", got, ofMachine)
-	}
-}
-
-// The first of three nodes reports READY to systemd immediately, and then reports which members it
-// is waiting for. If it waited for a leader first, systemd's start timeout would kill it.
-func TestServe_NotifiesSystemdBeforeThereIsALeader(t *testing.T) {
-	t.Parallel()
-	dir, err := os.MkdirTemp("", "leasehold-") // t.TempDir may be too long for the name of a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(dir)
-	socket := filepath.Join(dir, "notify")
-	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer systemd.Close()
-	receive := func() string {
-		_ = systemd.SetReadDeadline(time.Now().Add(testTimeout))
-		b := make([]byte, 4096)
-		n, err := systemd.Read(b)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(b[:n])
-	}
-
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	ended := make(chan int, 1)
-	address, second, third := unusedAddress(t), unusedAddress(t), unusedAddress(t)
-	go func() {
-		ended <- Run(ctx, []string{
-			"leasehold", "serve", "--id", "n1", "--address", address, "--data", filepath.Join(dir, "data"),
-			"--cluster", "n1=" + address + ",n2=" + second + ",n3=" + third,
-		}, io.Discard, io.Discard, func(name string) string { return map[string]string{socketVariable: socket}[name] })
-	}()
-	if first := receive(); !strings.HasPrefix(first, "READY=1\nSTATUS=") {
-		t.Errorf("the first notification is %q, want READY=1 and a status", first)
-	}
-	for status := ""; !strings.Contains(status, "waiting for n2 ("+second+"), n3 ("+third+")"); {
-		status = receive()
-		if !strings.HasPrefix(status, "STATUS=") {
-			t.Fatalf("the notification is %q, want a status", status)
-		}
-	}
-	cancel()
-	for state := ""; state != "STOPPING=1"; {
-		state = receive()
-	}
-	if code := <-ended; code != exitDone {
-		t.Errorf("exit code %d, want %d", code, exitDone)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -43,7 +44,7 @@ func TestTLS_CommandsNeedTheCA(t *testing.T) {
 	flags, _ := issueCertificate(t, dir)
 	s := startAsync(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), flags...)
 	s.until(t, "it serves", func() bool { return strings.Contains(s.stderr.String(), "serving") })
-	ca := " --ca " + filepath.Join(dir, "ca.pem")
+	ca := " --ca " + strconv.Quote(filepath.Join(dir, "ca.pem"))
 	for _, tt := range []struct {
 		line           string
 		code           int
@@ -54,11 +55,11 @@ func TestTLS_CommandsNeedTheCA(t *testing.T) {
 		{"status", exitError, "refuses", "tls_required: "},
 		{"status" + ca, exitDone, "leader", ""},
 		{"list --ca none", exitUsage, "", "--ca: open none"},
-		{"list --ca " + filepath.Join(dir, "ca-key.pem"), exitUsage, "", "contains no PEM certificate"},
+		{"list --ca " + strconv.Quote(filepath.Join(dir, "ca-key.pem")), exitUsage, "", "contains no PEM certificate"},
 		{"list --timeout TIME --server https://" + s.address, exitUnavailable, "", "unknown authority"},
 		{"bench --clients 1 --duration TIME --warmup 0s" + ca, exitDone, "ops/s", ""},
 		{"stopwatch --for TIME" + ca, exitDone, "leads in term", ""},
-		{"inspect --limit 4 --data " + s.data + ca, exitDone, "read from the running node", ""},
+		{"inspect --limit 4 --data " + strconv.Quote(s.data) + ca, exitDone, "read from the running node", ""},
 	} {
 		expectLine(t, s.address, tt.line, tt.code, tt.stdout, tt.stderr)
 	}

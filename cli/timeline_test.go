@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -49,6 +50,7 @@ func TestTimeline_WritesEachFormat(t *testing.T) {
 
 func TestTimeline_ExplainsInvalidInput(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a")
+	quoted := strconv.Quote(file)
 	for _, tt := range []struct {
 		lines  string
 		args   string
@@ -56,19 +58,19 @@ func TestTimeline_ExplainsInvalidInput(t *testing.T) {
 		stderr string
 	}{
 		{"", "", exitUsage, `expected at least one file with the output of "leasehold hold --json"`},
-		{"", file, exitError, "the files contain no output"},
-		{"hello\nyou\n", file, exitError, `line 1 is not output of "leasehold hold --json"`},
-		{"{}\n{}\n", file, exitError, "the event, holder or token is missing"},
-		{"\xff\xfe{\x00", file, exitError, file + " is encoded in UTF-16"},
-		{"\ufeff{}\n{}\n", file, exitError, "the event, holder or token is missing"},
-		{"", file + ".not", exitError, "no such file"},
-		{"", "--name a//b " + file, exitUsage, "--name: "},
-		{`{"event":"held","name":"x","holder":"a","token":4,"at":"2026-12-17T06:02:08.356Z","clock_ms":1}`, file, exitUnavailable, ""},
+		{"", quoted, exitError, "the files contain no output"},
+		{"hello\nyou\n", quoted, exitError, `line 1 is not output of "leasehold hold --json"`},
+		{"{}\n{}\n", quoted, exitError, "the event, holder or token is missing"},
+		{"\xff\xfe{\x00", quoted, exitError, file + " is encoded in UTF-16"},
+		{"\ufeff{}\n{}\n", quoted, exitError, "the event, holder or token is missing"},
+		{"", strconv.Quote(file + ".not"), exitError, "no such file"},
+		{"", "--name a//b " + quoted, exitUsage, "--name: "},
+		{`{"event":"held","name":"x","holder":"a","token":4,"at":"2026-12-17T06:02:08.356Z","clock_ms":1}`, quoted, exitUnavailable, ""},
 	} {
 		if err := os.WriteFile(file, []byte(tt.lines), 0o666); err != nil {
 			t.Fatal(err)
 		}
-		args := append([]string{"timeline", "--timeout", "50ms"}, strings.Fields(tt.args)...)
+		args := append([]string{"timeline", "--timeout", "50ms"}, splitLine(tt.args)...)
 		run(t, unusedAddress(t), args...).expect(t, tt.code, "", tt.stderr)
 	}
 }

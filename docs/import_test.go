@@ -8,6 +8,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"leasehold/internal/plain"
+	"leasehold/internal/process"
 )
 
 // The commands in "Install and import" of docs/use/go-client.md work. A local directory stands in for the git
@@ -34,7 +37,7 @@ func TestClientPage_InstallAndImport(t *testing.T) {
 	dir := t.TempDir()
 	s := &newUser{dir: dir, env: newUserEnv(t, dir)}
 	s.run(t, ".", `git init -q --bare host/team/leasehold.git
-		export GIT_DIR=$PWD/host/team/leasehold.git GIT_WORK_TREE='`+repositoryRoot(t)+`'
+		export GIT_DIR=$PWD/host/team/leasehold.git GIT_WORK_TREE=`+plain.Word(repositoryRoot(t))+`
 		cd "$GIT_WORK_TREE" && git add -A && git commit -qm everything && git tag v0.1.0`)
 	s.run(t, ".", strings.Replace(instead, "ssh://git@git.example.org/", "file://"+filepath.ToSlash(dir)+"/host/", 1))
 	s.run(t, ".", private)
@@ -108,7 +111,7 @@ func newUserEnv(t *testing.T, dir string) []string {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	return append(os.Environ(),
+	return append(process.Environment(),
 		"GOPROXY=file://"+filepath.ToSlash(known("GOMODCACHE"))+"/cache/download,"+known("GOPROXY"),
 		"GOCACHE="+known("GOCACHE"), "GOENV="+dir+"/goenv", "GOMODCACHE="+dir+"/modules", "GOBIN="+dir+"/bin",
 		"GOFLAGS=-modcacherw -trimpath", "GOSUMDB=off", "GOTOOLCHAIN=local", "GOWORK=off", "GOPRIVATE=",

@@ -139,7 +139,7 @@ func (d *deployment) startProxy(t *testing.T, edits ...string) string {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(d.haproxy, "-f", file)
-	cmd.Dir, cmd.Env = d.dir, append(os.Environ(), "LEASEHOLD_KEY="+d.proxyKey)
+	cmd.Dir, cmd.Env = d.dir, append(process.Environment(), "LEASEHOLD_KEY="+d.proxyKey)
 	p, err := process.Start(cmd)
 	must(t, err)
 	t.Cleanup(p.Kill)

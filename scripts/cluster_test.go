@@ -150,6 +150,7 @@ func (c *cluster) serveByHand(t *testing.T, node string) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	cmd := exec.CommandContext(ctx, program, "serve", "--data="+filepath.Join(c.folder, node), "--id="+node, "--address=127.0.0.1:"+c.port[:len(c.port)-1]+node[1:])
+	cmd.Env = c.environment()
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"leasehold/internal/plain"
 )
 
 // The command must find its nodes although ps would escape the name of their directory, and although the
@@ -46,8 +48,12 @@ func TestCluster_NodesReportTheCommandThatStartedTheCluster(t *testing.T) {
 	expect := func(node, command string) {
 		t.Helper()
 		got := c.status(t, node).ClusterCommand
-		if !strings.HasPrefix(got, "LEASEHOLD_CLUSTER_DIR=/") || !strings.HasSuffix(got, "/cluster "+command) {
-			t.Errorf("%s reports the command %q, want the directory and %q", node, got, command)
+		dir, err := filepath.EvalSymlinks(c.folder)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if want := "LEASEHOLD_CLUSTER_DIR=" + plain.Word(dir) + " " + command; got != want {
+			t.Errorf("%s reports the command %q, want %q", node, got, want)
 		}
 	}
 	c.do(t, "start").expect(t, 0)
@@ -116,7 +122,7 @@ func TestCluster_RefusesAClusterThatRunsOnAnotherMachine(t *testing.T) {
 
 func TestCluster_SignalsReachANodeBehindAScript(t *testing.T) {
 	c := newCluster(t)
-	c.env = append(c.env, "LEASEHOLD="+c.executable(t, filepath.Join(t.TempDir(), "parent"), "#!/bin/sh\n'"+program+"' \"$@\"\n[ $1 != serve ] || [ x$3 != xn3 ] || sleep 7\n"))
+	c.env = append(c.env, "LEASEHOLD="+c.executable(t, filepath.Join(t.TempDir(), "parent"), "#!/bin/sh\n"+plain.Word(program)+" \"$@\"\n[ $1 != serve ] || [ x$3 != xn3 ] || sleep 7\n"))
 	c.do(t, "start").expect(t, 0)
 	c.do(t, "kill", "n3").expect(t, 0)
 	if got := c.running(t); got != 2 {

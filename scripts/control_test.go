@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"leasehold/internal/plain"
 	"leasehold/internal/process"
 )
 
@@ -148,7 +149,7 @@ func TestControl_ScriptOutlivesTheNodeThatRunsIt(t *testing.T) {
 	c := newCluster(t)
 	dir := t.TempDir()
 	// The script writes output after the node has died, and only then reports to the test.
-	script := c.executable(t, filepath.Join(dir, "script"), `#!/usr/bin/env bash
+	c.executable(t, filepath.Join(dir, "script"), `#!/usr/bin/env bash
 set -e
 "$CLUSTER_SH" "$@"
 echo more output
@@ -159,8 +160,9 @@ echo survived >"${0%/*}/pipe"
 		t.Fatal(err)
 	}
 	c.run(t, "mkfifo", filepath.Join(dir, "pipe")).expect(t, 0)
-	c.env = append(c.env, "CLUSTER_SH="+real, "LEASEHOLD_SERVE_FLAGS=--lab-control "+script)
-	c.do(t, "start").expect(t, 0)
+	c.dir = dir // the flags are split at spaces, so the script's path must not include TMPDIR
+	c.env = append(c.env, "CLUSTER_SH="+real, "LEASEHOLD_SERVE_FLAGS=--lab-control script")
+	c.run(t, real, "start").expect(t, 0)
 	c.control(t, "n1", "kill", "n1").expect(t, 0)
 	c.run(t, "cat", filepath.Join(dir, "pipe")).expect(t, 0, "survived")
 }
@@ -189,7 +191,7 @@ func TestControl_RefusesANodeOfAnotherCluster(t *testing.T) {
 	c.do(t, "start").expect(t, 0)
 	other := anotherCluster(t)
 	misled := c.executable(t, filepath.Join(t.TempDir(), "misled"), `#!/usr/bin/env bash
-LEASEHOLD_CLUSTER_DIR='`+c.folder+`' LEASEHOLD_BASE_PORT=`+c.port+` exec '`+program+`' "$@"
+LEASEHOLD_CLUSTER_DIR=`+plain.Word(c.folder)+` LEASEHOLD_BASE_PORT=`+c.port+` exec `+plain.Word(program)+` "$@"
 `)
 	other.run(t, "env", "LEASEHOLD="+misled, "./cluster.sh", "start").expect(t, 0)
 

@@ -34,7 +34,7 @@ func (c *cluster) startJob(t *testing.T, command ...string) job {
 	}
 	t.Cleanup(func() { r.Close() })
 	cmd := exec.Command(program, append([]string{"exec", "--ttl", "10s", "--grace", "100ms", t.Name(), "--"}, command...)...)
-	cmd.Env, cmd.Stdout = append(os.Environ(), c.env...), w
+	cmd.Env, cmd.Stdout = c.environment(), w
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	err = cmd.Start()
 	w.Close()

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"leasehold/internal/plain"
 )
 
 // executable writes an executable file and returns its path. A child process writes the file: a
@@ -23,8 +25,8 @@ func (c *cluster) olderBinary(t *testing.T, flag string) string {
 	return c.executable(t, filepath.Join(t.TempDir(), "older"), `#!/usr/bin/env bash
 case $* in
   *--`+flag+`*) echo "flag provided but not defined" >&2; exit 2 ;;
-  *--help*) '`+program+`' "$@" | grep -v -e --`+flag+` ;;
-  *) exec '`+program+`' "$@" ;;
+  *--help*) `+plain.Word(program)+` "$@" | grep -v -e --`+flag+` ;;
+  *) exec `+plain.Word(program)+` "$@" ;;
 esac
 `)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"leasehold/internal/plain"
 	"leasehold/internal/process"
 )
 
@@ -139,7 +140,7 @@ func TestGateway_IsLeftOutIfItCannotWork(t *testing.T) {
 	})
 	t.Run("older version", func(t *testing.T) {
 		c := newCluster(t)
-		older := c.executable(t, filepath.Join(t.TempDir(), "older"), "#!/bin/sh\n[ \"$1\" != gateway ] || exit 2\nexec '"+program+"' \"$@\"\n")
+		older := c.executable(t, filepath.Join(t.TempDir(), "older"), "#!/bin/sh\n[ \"$1\" != gateway ] || exit 2\nexec "+plain.Word(program)+" \"$@\"\n")
 		c.env = append(c.env, "LEASEHOLD="+older)
 		expectNone(t, c, older+" is an older version")
 	})

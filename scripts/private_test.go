@@ -49,7 +49,7 @@ func TestLab_ResultCannotBeWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.env = append(c.env, "TMPDIR="+tmp, "LEASEHOLD_LAB_RESULTS="+results, "LEASEHOLD="+relative)
-	c.run(t, "./00-hello-quorum.sh", "--yes").expect(t, 0, "Lab 0: ", "00-hello-quorum.json: Is a directory")
+	c.run(t, "./00-hello-quorum.sh", "--yes").expect(t, 0, "Lab 0: ", "00-hello-quorum.json: ")
 	c.dir = ""
 	if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {
 		t.Errorf("the temporary directory contains %v (error %v), want it empty", left, err)

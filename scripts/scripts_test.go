@@ -59,6 +59,10 @@ type shell struct {
 	env []string
 }
 
+// environment returns the variables of a child process. The user's LEASEHOLD_ variables are left out.
+// The language and the time zone remain, because the scripts must work with all of them.
+func (s shell) environment() []string { return append(process.Environment(), s.env...) }
+
 // result is the combined stdout and stderr of a command, and its exit code.
 type result struct {
 	text string
@@ -73,7 +77,7 @@ func (s shell) run(t *testing.T, name string, args ...string) result {
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = s.dir, &out, &out, time.Second
-	cmd.Env = append(os.Environ(), s.env...)
+	cmd.Env = s.environment()
 	err := cmd.Run()
 	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited || ctx.Err() != nil {
 		t.Fatalf("%s %q: %v\n%s", name, args, err, &out)
@@ -122,7 +126,7 @@ func anotherCluster(t *testing.T) *cluster {
 	}
 	t.Cleanup(func() {
 		stop := exec.Command("./cluster.sh", "stop") // not c.do, because the test's context has already ended
-		stop.Env = append(os.Environ(), c.env...)
+		stop.Env = c.environment()
 		if out, err := stop.CombinedOutput(); err != nil {
 			t.Errorf("cluster.sh stop: %v\n%s", err, out)
 		}

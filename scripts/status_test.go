@@ -74,6 +74,7 @@ func (c *cluster) joinByHand(t *testing.T, flags ...string) {
 	for _, node := range []string{"n4", "n5"} {
 		args := []string{"serve", "--id", node, "--address", c.address(node), "--data", t.TempDir(), "--join", c.address("n1")}
 		serve := exec.CommandContext(t.Context(), program, append(args, flags...)...)
+		serve.Env = c.environment()
 		if err := serve.Start(); err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"leasehold/internal/plain"
 )
 
 var (
@@ -71,11 +73,12 @@ func followPage(t *testing.T, file string, normalize func(string) string) string
 	}
 	c := newCluster(t)
 	ports := "127.0.0.1:" + strings.TrimSuffix(c.port, "0")
+	quoted := plain.Word(program)
 	here := strings.NewReplacer(
 		"127.0.0.1:800", ports,
-		"bin/leasehold get", program+" get --timeout 1m", // a busy machine can take long to elect a leader
-		"bin/leasehold acquire", program+" acquire --timeout 1m",
-		"bin/leasehold", program,
+		"bin/leasehold get", quoted+" get --timeout 1m", // a busy machine can take long to elect a leader
+		"bin/leasehold acquire", quoted+" acquire --timeout 1m",
+		"bin/leasehold", quoted,
 		"make ", "make --assume-old=build ",
 	)
 	c.dir = ".."

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"leasehold/internal/process"
 	"leasehold/supervise"
 )
 
@@ -46,7 +47,7 @@ func startInteractive(t *testing.T, env []string, name string, args ...string) *
 	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	t.Cleanup(cancel)
 	c := &interactive{Cmd: exec.CommandContext(ctx, name, args...), lines: make(chan string, 100)}
-	c.Env = append(os.Environ(), env...)
+	c.Env = append(process.Environment(), env...)
 	c.WaitDelay = time.Second // children of a killed shell may keep its output open
 	in, err := c.StdinPipe()
 	if err != nil {

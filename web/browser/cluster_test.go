@@ -67,7 +67,7 @@ func startScriptCluster(t testing.TB, size int, flags ...string) *cluster {
 func newScriptCluster(t testing.TB, size int, flags ...string) *cluster {
 	t.Helper()
 	c := newCluster(t, size)
-	c.scriptEnv = append(os.Environ(),
+	c.scriptEnv = append(process.Environment(),
 		"LEASEHOLD="+program,
 		"LEASEHOLD_CLUSTER_DIR="+c.dir,
 		fmt.Sprint("LEASEHOLD_BASE_PORT=", c.basePort),
