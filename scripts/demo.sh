@@ -8,7 +8,7 @@ source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 source "$repo/scripts/private.sh"
 # shellcheck source=scripts/tell.sh
 source "$repo/scripts/tell.sh"
-need curl sed tail mktemp
+need curl sed tail fold mktemp
 
 # The leases last for a day, so that none of them expires while the demo waits for the reader.
 day='"ttl_ms":86400000'

@@ -39,3 +39,19 @@ field '{"lease":{"detail":"inner"},"detail":"a \"b\""}' detail`
 		}
 	}
 }
+
+func TestMsBetween_WorksInEveryTimeZone(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ from, to, want string }{
+		{"2027-01-04T08:09:08.089Z", "2027-01-04T08:09:09.090Z", "1001"},
+		{"2027-01-04T08:09:08.089+0800", "2027-01-04T08:09:08.009+0800", "-80"},
+		{"2027-01-04T23:59:59.900-0930", "2027-01-05T00:00:00.100-0930", "200"},
+		{"2027-11-07T01:59:59.900-0700", "2027-11-07T01:00:00.100-0800", "200"}, // daylight saving time ends
+		{"2027-03-28T00:59:59.900Z", "2027-03-28T02:00:00.100+0100", "200"},
+	} {
+		got := shell{}.run(t, "bash", "-c", `source labs/lib.sh; ms_between "$@"`, "lab.sh", tt.from, tt.to)
+		if !strings.HasSuffix("\n"+got.text, "\n"+tt.want+"\n") {
+			t.Errorf("ms_between %s %s prints %q, want %s", tt.from, tt.to, got.text, tt.want)
+		}
+	}
+}

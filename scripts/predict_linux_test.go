@@ -8,6 +8,8 @@ set -euo pipefail
 source labs/prompts.sh
 yes='' bold='' plain='' guesses=()
 say() { :; }
+say_bold() { :; }
+say_item() { :; }
 prompt() { answer=a; }
 json_string() { printf '"%s"' "$1"; }
 for _ in {1..60}; do

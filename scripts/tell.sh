@@ -4,14 +4,45 @@
 
 if [[ -t 1 && ! ${NO_COLOR:-} ]]; then bold=$'\e[1m' plain=$'\e[0m'; else bold='' plain=''; fi
 
+# Text is wrapped at 100 columns, or at the width of a narrower terminal. A terminal that does not know
+# its size reports 0 columns.
+width=100
+{ size=$(stty size <&3 2>/dev/null) || size=0; } 3>&1
+if ((${size#* } >= 20 && ${size#* } < width)); then width=${size#* }; fi
+
+# If LC_ALL names a locale that is not installed, every script begins its output with a warning of bash.
+if [[ ${LC_ALL:-} && $("$BASH" -c : 2>&1) ]]; then export LC_ALL=C; fi
+
 heading=0
 step() {
   heading=$((heading + 1))
-  printf '\n%s== %d. %s%s\n' "$bold" "$heading" "$1" "$plain"
+  say_bold "== $heading. $1"
 }
 
-# say LINE...: prints each argument on its own line.
-say() { printf '%s\n' "$@"; }
+# wrap: a filter that breaks long lines between words.
+wrap() { fold -s -w "$width"; }
+
+# say LINE...: prints each argument on its own line. In a narrow terminal, consecutive lines that are
+# not indented form a paragraph, which is wrapped as a whole.
+say() {
+  local line previous=${1:-} text=${1:-}
+  [[ -t 1 && $width -lt 100 ]] || { printf '%s\n' "$@"; return; }
+  for line in "${@:2}"; do
+    if [[ $previous == [!\ ]* && $line == [!\ ]* ]]; then text+=" $line"; else text+=$'\n'$line; fi
+    previous=$line
+  done
+  wrap <<<"$text"
+}
+
+# say_bold TEXT: prints an empty line, and then the text in bold.
+say_bold() { printf '\n%s%s%s\n' "$bold" "$(wrap <<<"$1")" "$plain"; }
+
+# say_item LABEL TEXT: prints an item of a list. In a narrow terminal, the text is wrapped beside the label.
+say_item() {
+  ((width < 100)) || { say "$1$2"; return; }
+  printf %s "$1"
+  width=$((width - ${#1})) wrap <<<"$2" | sed "2,\$s/^/${1//?/ }/"
+}
 
 # not_as_expected WHAT EXPECTED GOT: reports a failed check and exits with code 1.
 not_as_expected() {
@@ -73,9 +104,6 @@ run() {
 print_output() {
   [[ ! $output ]] || "${filter:-cat}" <<<"$(grep -avE '^(fast failover is off, |the web UI is at )' <<<"$output" || true)"
 }
-
-# wrap: a filter for long messages.
-wrap() { fold -s -w 100; }
 
 # showing "FIELD..." COMMAND...: like run, but prints only these fields of the JSON response, after
 # the HTTP status.

@@ -39,17 +39,18 @@ prepare_crash() {
   restore_cluster
   start_stopwatch --for 2m # it must not keep running if the student's command does not crash the leader
   find_leader
-  crashed_after=$(date -u +%Y-%m-%dT%H:%M:%S)
+  cat "$LEASEHOLD_CLUSTER_DIR"/n?.log >"$private_dir/earlier-lines"
 }
 leader_is_down() { ! listening "$((LEASEHOLD_BASE_PORT + ${leader#n}))"; }
 
 # election_lines: prints the log lines about the election that followed the latest prepare_crash.
 election_lines() {
   local time node message
-  grep -hE "last-leader-id=$leader|since we have a leader|election won" "$LEASEHOLD_CLUSTER_DIR"/n?.log | sort |
+  grep -hE "last-leader-id=$leader|since we have a leader|election won" "$LEASEHOLD_CLUSTER_DIR"/n?.log |
+    grep -vxFf "$private_dir/earlier-lines" | LC_ALL=C sort | tail -n 6 |
     while read -r time _ node message; do
-      [[ $time < $crashed_after ]] || say "  ${time#*T}  ${node%%.*}  ${message%%:*}"
-    done | tail -n 6
+      say "  ${time#*T}  ${node%%.*}  ${message%%:*}"
+    done
 }
 
 early_sign='the leader refuses connections from a majority'
@@ -112,7 +113,7 @@ if [[ $gap == handover* ]]; then
   must scripts/cluster.sh kill "$leader"
   await_gap 0
 fi
-election=$(election_lines)
+election=$(election_lines) || evidence "log lines about the election" 0
 end_worker stopwatch
 filter=only_leader must scripts/cluster.sh start "$leader"
 duration='([0-9]+) ms'

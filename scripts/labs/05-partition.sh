@@ -181,7 +181,7 @@ elected=${elected%% *} stepped_down=${stepped_down%% *}
 say "" "The logs of the two nodes show:" \
   "  ${elected#*T}  $leader became the leader in term $new_term" \
   "  ${stepped_down#*T}  $old_leader stopped being the leader of term $old_term"
-both=$(($(log_time "$stepped_down") - $(log_time "$elected")))
+both=$(ms_between "$elected" "$stepped_down")
 reveal "For $both ms, there were two leaders, in different terms. $old_leader could not know that it had been" \
   "replaced. Raft guarantees only that there is at most one leader per term."
 evidence "milliseconds with two crowns" "$both"

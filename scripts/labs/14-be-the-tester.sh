@@ -146,7 +146,7 @@ first_violations() {
     /^[^ ]/ { inside = 0 }
     inside && /^       [^ ]/ { cases++ }
     inside && cases == 1 && details++ < 3 { print (length($0) > 190 ? substr($0, 5, 186) " ..." : substr($0, 5)) }' "$findings" |
-    sed 's/ *$//' | fold -s -w 100 | sed '/^[^P ]/s/^/       /'
+    sed 's/ *$//' | width=$((width - 7)) wrap | sed '/^[^P ]/s/^/       /'
 }
 
 seed=${LEASEHOLD_LAB_SEED:-$((RANDOM + 1))}
@@ -159,7 +159,7 @@ build_mutant "$seed"
 secret=$(base64 -d <"$mutant.answer") # the mutant's ID, its property and its name, then an explanation
 choose_suspects "${secret%% *}"
 say "" "The program has one of these bugs:"
-printf '  - %s\n' "${suspects[@]#\*}"
+for suspect in "${suspects[@]#\*}"; do say_item "  - " "$suspect"; done
 
 chapter "Run the torture test"
 port=$((LEASEHOLD_BASE_PORT + 1))

@@ -78,7 +78,7 @@ begin_lab() {
   if ports_free "$wanted"; then LEASEHOLD_BASE_PORT=$wanted; fi
   page=$(original_of "docs/labs/${lab%%-*}"-*.md)
   [[ -f $page ]] || exit 3
-  sed -n '2s/^# //p' "$lab_script" | fold -s -w 100
+  sed -n '2s/^# //p' "$lab_script" | wrap
   say "" "The page for this lab is $page."
   from_page "In the Raft paper"
   [[ $protection ]] || say "" "This run is without protection, so the failures that you will see are intended."
@@ -87,7 +87,7 @@ begin_lab() {
 # from_page LABEL: prints the item with that label from the list at the top of the lab's page, as
 # plain text.
 from_page() {
-  sed -n "/^\* \*\*$1:/{ s/^\* //; s/\*\*//g; s/\[\([^]]*\)\]([^)]*)/\1/g; p; }" "$page" | fold -s -w 100
+  sed -n "/^\* \*\*$1:/{ s/^\* //; s/\*\*//g; s/\[\([^]]*\)\]([^)]*)/\1/g; p; }" "$page" | wrap
 }
 
 # lab_help: prints the comment at the top of the lab's script, and the options.
@@ -111,7 +111,7 @@ ports_free() {
 # end_lab CONCLUSION: ends the lab successfully.
 end_lab() {
   conclusion=$1 verdict=passed
-  printf '\n%s%s%s\n' "$bold" "$(fold -s -w 100 <<<"$1")" "$plain"
+  say_bold "$1"
   say "$page explains why, and has questions to try yourself."
   exit 0
 }
@@ -203,7 +203,7 @@ result_json() {
   local IFS=,
   printf '{"lab":%s,"protection":%s,"verdict":"%s","conclusion":%s,"took_ms":%d,"at":"%s","evidence":{%s},"guesses":[%s]}\n' \
     "$(json_string "$lab")" "$([[ $protection ]] && echo true || echo false)" "$verdict" "$(json_string "$conclusion")" \
-    $(($(now_ms) - lab_began)) "$(date -u +%Y-%m-%dT%H:%M:%SZ)" "${evidences[*]-}" "${guesses[*]-}"
+    $(($(now_ms) - lab_began)) "$(LC_ALL=C date -u +%Y-%m-%dT%H:%M:%SZ)" "${evidences[*]-}" "${guesses[*]-}"
 }
 
 # ---- The cluster and its clients ---------------------------------------------------
@@ -351,11 +351,21 @@ show_worker() {
 # count_of NAME PATTERN: prints the number of matching lines in the worker's output.
 count_of() { grep -cE -- "$2" "$private_dir/$1.jsonl" || true; }
 
-# log_time TIME: converts a log timestamp to milliseconds since midnight.
-log_time() {
-  local hours minutes seconds ms
-  IFS=:. read -r hours minutes seconds ms <<<"${1#*T}"
-  echo $((((10#$hours * 60 + 10#$minutes) * 60 + 10#$seconds) * 1000 + 10#${ms%Z}))
+# utc_ms TIME: prints the milliseconds from midnight in UTC to a log timestamp of the same date. A node
+# logs its local time, as in 2027-01-04T06:30:00.000-0930, or with Z as the offset.
+utc_ms() {
+  local time=${1#*T} minutes offset
+  time=${time/Z/+0000}
+  minutes=$((10#${time:0:2} * 60 + 10#${time:3:2}))
+  offset=${time:12:1}$((10#${time:13:2} * 60 + 10#${time:15:2})) # with its sign
+  echo $(((minutes - offset) * 60000 + 10#${time:6:2}${time:9:3}))
+}
+
+# ms_between FROM TO: prints the difference between two log timestamps that are less than 12 hours
+# apart. It may be negative.
+ms_between() {
+  local day=86400000
+  echo $((($(utc_ms "$2") - $(utc_ms "$1") + 5 * day / 2) % day - day / 2))
 }
 
 # wait_until SECONDS COMMAND...: repeats a command silently until it succeeds or the time is up.

@@ -33,7 +33,7 @@ letters=(a b c d e)
 # ask_question QUESTION: begins a prediction.
 ask_question() {
   question=$1 guess=''
-  say "" "$bold$(fold -s -w 100 <<<"Predict: $question")$plain"
+  say_bold "Predict: $question"
 }
 
 # shuffle_choices: puts $choices in a random order.
@@ -61,7 +61,7 @@ predict() {
   (($# > 2)) || range="a or b"
   for ((i = 1; i <= $#; i++)); do
     [[ ${!i} != \** ]] || right=$i
-    say "  ${letters[i - 1]}) ${choices[i - 1]}"
+    say_item "  ${letters[i - 1]}) " "${choices[i - 1]}"
   done
   while [[ ! $yes && ! $guess ]]; do
     prompt "Your prediction, $range"
@@ -129,8 +129,9 @@ your_turn() {
   shift 3
   if [[ $1 == showing ]]; then runner=("${@:1:2}") && shift 2; fi
   solution=$(typed "$@")
-  say "" "$bold$(fold -s -w 100 <<<"Your turn: $task")$plain"
-  [[ $yes ]] || say "Hint: $hint" "Type ? to see the whole command, or press Enter to have it typed for you." \
+  say_bold "Your turn: $task"
+  [[ $yes ]] || say "Hint: $hint"
+  [[ $yes ]] || say "Type ? to see the whole command, or press Enter to have it typed for you." \
     "You can also run other commands, but a change that the task does not ask for can end the lab."
   while :; do
     answer=''
