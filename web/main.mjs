@@ -66,6 +66,9 @@ function resize() {
 /** The view that was drawn last, and the number of its frame. */
 let drawn = { view: '', frame: 0 };
 
+/** The title that was set last. It differs from document.title if the browser translates the page. */
+let drawnTitle = '';
+
 function draw() {
   drawn = { view: app.route.view, frame: drawn.view === app.route.view ? drawn.frame + 1 : 0 };
   app.now = performance.now();
@@ -82,7 +85,7 @@ function draw() {
       h('span', null, app.toast.text), iconButton('close', 'Dismiss', () => { app.toast = null; }))),
   ]);
   const title = `${headline(app.cluster)[0].text} · leasehold`;
-  if (document.title !== title) document.title = title;
+  if (title !== drawnTitle) document.title = drawnTitle = title;
   // A frame that takes the focus would scroll the page around it.
   const mayFocus = window.top === window || document.hasFocus();
   if (app.pendingFocus && mayFocus) /** @type {HTMLElement | null} */ (root.querySelector(app.pendingFocus))?.focus();
