@@ -76,25 +76,49 @@ export function render(parent, children) {
 const identity = (vnode) => (typeof vnode === 'string' ? '' : `${vnode.tag} ${vnode.props.key ?? ''}`);
 
 /**
+ * Returns the children that a translation of the page has not replaced, rewritten or copied.
+ * @param {Element} parent
+ * @param {Mounted[]} children
+ */
+function intactChildren(parent, children) {
+  const nodes = children.map(({ node }) => node);
+  const isInPlace = parent.firstChild === nodes[0] && nodes.every((node, i) => node.nextSibling === (nodes[i + 1] ?? null));
+  const foreignTags = isInPlace ? [] : [...parent.children].filter((child) => !nodes.includes(child)).map((child) => child.localName);
+  return children.filter(({ vnode, node }) => (isInPlace || parent.contains(node))
+    && (typeof vnode === 'string' ? node.nodeValue === vnode : !foreignTags.includes(vnode.tag)));
+}
+
+/**
  * Children are matched by tag and key, and in order where those are equal.
+ *
+ * A child that a translator has touched is never updated. Such children keep their translation until one of them or
+ * the list of children changes. All of them are then created again, because a translator moves words between them.
  * @param {Element} parent
  * @param {Mounted[]} old
  * @param {(VNode | string)[]} vnodes
  */
 function patchChildren(parent, old, vnodes) {
-  if (old.length === vnodes.length && vnodes.every((vnode, i) => identity(vnode) === identity(old[i].vnode))) {
+  if (old.length === vnodes.length && vnodes.every((vnode, i) => vnode === old[i].vnode)) return old; // This avoids reading the DOM.
+  const intact = old.length > 0 ? intactChildren(parent, old) : old;
+  const isTranslated = intact.length < old.length;
+  const isOutdated = isTranslated && old.some((child, i) => !intact.includes(child) && JSON.stringify(child.vnode) !== JSON.stringify(vnodes[i]));
+  if (!isOutdated && old.length === vnodes.length && vnodes.every((vnode, i) => identity(vnode) === identity(old[i].vnode))) {
     vnodes.forEach((vnode, i) => patch(old[i], vnode));
     return old;
   }
-  const unused = Map.groupBy(old, (mounted) => identity(mounted.vnode));
+  const focused = isTranslated && document.activeElement;
+  const unused = Map.groupBy(intact, (mounted) => identity(mounted.vnode));
   const next = vnodes.map((vnode) => patch(unused.get(identity(vnode))?.shift() ?? create(parent, vnode), vnode));
   // Removing first means that the others need not move. An element that moves loses the focus.
-  for (const { node } of [...unused.values()].flat()) remove(parent, node);
+  const kept = new Set(next.map(({ node }) => node));
+  if (old.length > 0) for (const node of [...parent.childNodes]) if (!kept.has(node)) remove(parent, node);
   let position = parent.firstChild;
   for (const { node } of next) {
     if (node === position) position = node.nextSibling;
     else parent.insertBefore(node, position);
   }
+  // A control that the translator had moved has just moved back.
+  if (focused instanceof HTMLElement && focused !== document.activeElement) focused.focus({ preventScroll: true });
   return next;
 }
 
