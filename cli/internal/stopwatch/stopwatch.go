@@ -45,12 +45,19 @@ type Stopwatch struct {
 
 // New waits until a leader serves, and returns a Stopwatch for the members of its cluster.
 func New(ctx context.Context, api *client.API, cfg Config) (*Stopwatch, error) {
-	// Send the probes' request once. That checks the API key, and a leader that serves knows the
-	// members.
-	if _, err := api.Renew(ctx, neverGranted); err != nil && !errors.Is(err, client.ErrLost) {
-		return nil, err
+	// The probes' request checks the API key, and finds a leader, which knows the members. It is sent
+	// twice, because the API keeps the target of a redirect only if it already knows the cluster's ID,
+	// which a new follower cannot name. The API would otherwise ask that follower for the members.
+	var leader string
+	for range 2 {
+		_, err := api.Renew(ctx, neverGranted)
+		if err != nil && !errors.Is(err, client.ErrLost) {
+			return nil, err
+		}
+		if refusal, ok := errors.AsType[*client.Error](err); ok {
+			leader = refusal.Server // unlike API.Leader, this is never empty
+		}
 	}
-	leader := api.Leader()
 	known, err := api.Cluster(ctx)
 	if err != nil {
 		return nil, err
