@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"leasehold/internal/oserr"
 	"leasehold/internal/process"
 )
 
@@ -64,6 +65,9 @@ func (d *directory) tryLock() error {
 		return nil
 	}
 	f.Close()
+	if oserr.CannotLockOrMap(err) {
+		return failf("cluster directory %s: %v", d.dir, oserr.Unsupported("file locks", err))
+	}
 	return err
 }
 
