@@ -42,7 +42,7 @@ func (c *cluster) describeGatewayAt(address string) string {
 		found, _ := other.readSize()
 		return found && other.gatewayAddress() == address
 	})
-	if !found || p.OtherUser != "" {
+	if !found || p.OtherUser != "" || inOtherNetwork(p.PID) {
 		return ""
 	}
 	dir := p.Args[3]

@@ -3,6 +3,7 @@ package clusterctl
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -66,7 +67,7 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 		s.Advice = fmt.Sprintf(`the nodes of the cluster in %s are not running; start them with "%s"`, c.dir, c.command("start"))
 	}
 	for _, address := range s.Addresses {
-		i := slices.IndexFunc(others, func(p nodeProcess) bool { return p.address == address && p.isLocal() && !c.owns(p) })
+		i := slices.IndexFunc(others, func(p nodeProcess) bool { return p.isLocal() && !c.owns(p) && p.listensOn(address) })
 		if i < 0 {
 			continue
 		}
@@ -83,6 +84,21 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 		}
 	}
 	return s
+}
+
+// listensOn reports whether connections to a loopback address reach this node. The command line alone does
+// not show that, because a container has its own ports, although the host sees its processes.
+func (p nodeProcess) listensOn(address string) bool {
+	return p.address == address && !inOtherNetwork(p.PID) && listening(address)
+}
+
+// inOtherNetwork reports whether a process is known to be in another network namespace. On Linux, each
+// namespace has its own files in /proc/PID/net, which, unlike /proc/PID/ns, every user may inspect.
+func inOtherNetwork(pid int) bool {
+	ours, _ := os.Stat("/proc/self/net/dev")
+	alsoOurs, _ := os.Stat("/proc/thread-self/net/dev") // an emulated /proc may have new files for every path
+	theirs, err := os.Stat(fmt.Sprintf("/proc/%d/net/dev", pid))
+	return err == nil && os.SameFile(ours, alsoOurs) && !os.SameFile(ours, theirs)
 }
 
 // isLocal distinguishes a node of a local cluster from a service that runs under its own account. The
@@ -161,7 +177,7 @@ func (d *directory) withSurvivors(nodes nodeList, machine []nodeProcess) nodeLis
 	return possibleNodes.where(func(node string) bool {
 		return nodes.has(node) || slices.ContainsFunc(machine, func(p nodeProcess) bool {
 			isScripted := p.flags.value("lab-control") != "" || p.hasClusterDirectory()
-			return isScripted && p.id == node && p.address == d.address(node)
+			return isScripted && p.id == node && p.listensOn(d.address(node))
 		})
 	})
 }
@@ -174,7 +190,7 @@ func (d *directory) takenPorts(nodes nodeList) nodeList {
 func (c *cluster) describeListener(node string, others []nodeProcess) string {
 	for _, p := range others {
 		switch dir := filepath.Dir(p.data); {
-		case p.address != c.address(node):
+		case !p.listensOn(c.address(node)):
 		case p.OtherUser != "":
 			return fmt.Sprintf("a node of the cluster of user %s (process %d)", p.OtherUser, p.PID)
 		case exists(filepath.Join(dir, "size")):

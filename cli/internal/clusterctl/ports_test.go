@@ -2,16 +2,51 @@ package clusterctl
 
 import (
 	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
 	"strings"
 	"testing"
 
+	"leasehold/client"
 	"leasehold/internal/process"
 )
 
+// clusterWithListener returns a stopped cluster of three nodes. Another program listens on the port of n1,
+// and nobody listens on the other ports.
+func clusterWithListener(t *testing.T) *cluster {
+	t.Helper()
+	base, err := process.FreeBasePort(3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster{ctx: t.Context(), directory: directory{dir: t.TempDir(), basePort: base, nodes: firstNodes(3)}}
+	c.Getenv = func(name string) string { return map[string]string{directoryVariable: c.dir}[name] }
+	if err := c.writeSize(); err != nil {
+		t.Fatal(err)
+	}
+	listener, err := net.Listen("tcp", c.address("n1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: http.NotFoundHandler()}
+	go server.Serve(listener)
+	t.Cleanup(func() { listener.Close(); server.Close() })
+	if c.api, err = client.NewAPI(client.Config{Servers: []string{c.address("n1")}}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.api.Close() })
+	return c
+}
+
 func TestDefaultServers_KeepTheClustersOfOneMachineApart(t *testing.T) {
 	const defaults = "[127.0.0.1:8001 127.0.0.1:8002 127.0.0.1:8003]"
+	taken := clusterWithListener(t)
+	base, onBase := strconv.Itoa(taken.basePort), fmt.Sprint(taken.addresses(taken.nodes))
+	silent := []nodeProcess{{Info: process.Info{OtherUser: "alice"}, id: "n2", address: taken.address("n2"), flags: flagList{"--lab"}}}
 	node := func(user string, flags ...string) []nodeProcess {
-		return []nodeProcess{{Info: process.Info{OtherUser: user}, id: "n1", address: "127.0.0.1:8001", data: "/elsewhere/n1", flags: flags}}
+		return []nodeProcess{{Info: process.Info{OtherUser: user}, id: "n1", address: taken.address("n1"), data: "/elsewhere/n1", flags: flags}}
 	}
 	for name, test := range map[string]struct {
 		size, basePort          string
@@ -22,11 +57,13 @@ func TestDefaultServers_KeepTheClustersOfOneMachineApart(t *testing.T) {
 		"no cluster, but a base port":     {basePort: "8100", machine: node("alice", "--lab"), addresses: "[127.0.0.1:8101 127.0.0.1:8102 127.0.0.1:8103]"},
 		"an unrelated file":               {size: "XL", addresses: defaults},
 		"own cluster on other ports":      {size: "2 8100\nn1 n4\n", machine: node("alice", "--lab"), addresses: "[127.0.0.1:8101 127.0.0.1:8104]"},
-		"own cluster in another checkout": {machine: node("", "--lab"), addresses: defaults},
-		"a service":                       {size: "3 8000", machine: node("leasehold"), addresses: defaults},
-		"only a classmate's cluster":      {machine: node("alice", "--lab"), addresses: defaults, warning: "cluster of user alice"},
-		"ports taken by another checkout": {size: "3 8000", machine: node("", "--lab"), addresses: defaults, warning: "elsewhere"},
-		"ports taken by a classmate":      {size: "3 8000", machine: node("alice", "--lab"), addresses: defaults, err: "cluster of user alice"},
+		"own cluster in another checkout": {basePort: base, machine: node("", "--lab"), addresses: onBase},
+		"a service":                       {size: "3 " + base, machine: node("leasehold"), addresses: onBase},
+		"only a classmate's cluster":      {basePort: base, machine: node("alice", "--lab"), addresses: onBase, warning: "cluster of user alice"},
+		"ports taken by another checkout": {size: "3 " + base, machine: node("", "--lab"), addresses: onBase, warning: "elsewhere"},
+		"ports taken by a classmate":      {size: "3 " + base, machine: node("alice", "--lab"), addresses: onBase, err: "cluster of user alice"},
+		"nobody listens":                  {size: "3 " + base, machine: silent, addresses: onBase},
+		"no cluster, and nobody listens":  {basePort: base, machine: silent, addresses: onBase},
 	} {
 		d := directory{dir: t.TempDir()}
 		if test.size != "" {
@@ -64,10 +101,10 @@ func TestDefaultServers_AdviseStartingOnlyIfNoNodeIsLive(t *testing.T) {
 }
 
 func TestDescribeListener_AdvisesASignalThatStopsTheNode(t *testing.T) {
-	var c cluster
-	c.basePort = defaultBasePort
-	for isPaused, want := range map[bool]string{false: "kill 42", true: "kill -9 42"} {
-		orphan := nodeProcess{Info: process.Info{PID: 42, Paused: isPaused}, id: "n1", address: c.address("n1"), data: "/deleted/n1"}
+	c := clusterWithListener(t)
+	for isPaused, want := range map[bool]string{false: "kill ", true: "kill -9 "} {
+		want += strconv.Itoa(os.Getpid())
+		orphan := nodeProcess{Info: process.Info{PID: os.Getpid(), Paused: isPaused}, id: "n1", address: c.address("n1"), data: "/deleted/n1"}
 		if got := c.describeListener("n1", []nodeProcess{orphan}); !strings.HasSuffix(got, want) {
 			t.Errorf("paused=%v: got %q, want the advice %q", isPaused, got, want)
 		}
