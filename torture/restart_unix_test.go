@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"leasehold/faults"
+	"leasehold/internal/plain"
 	"leasehold/torture"
 	"leasehold/torture/check"
 )
@@ -25,7 +26,7 @@ func runWithoutRestart(t *testing.T, exitCode int) (*torture.Outcome, error) {
 	}
 	// The wrapper starts each node only once. Its third argument is the node ID.
 	wrapper := filepath.Join(t.TempDir(), "leasehold")
-	script := fmt.Sprintf("#!/bin/sh\nmkdir \"$0.$3\" 2>/dev/null || { echo 'refusing to start'; exit %d; }\nexec '%s' \"$@\"\n", exitCode, binary)
+	script := fmt.Sprintf("#!/bin/sh\nmkdir \"$0.$3\" 2>/dev/null || { echo 'refusing to start'; exit %d; }\nexec %s \"$@\"\n", exitCode, plain.Word(binary))
 	if err := os.WriteFile(wrapper, []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}

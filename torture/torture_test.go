@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"leasehold/internal/process"
 	"leasehold/torture"
 	"leasehold/torture/check"
 )
@@ -45,7 +46,9 @@ func leasehold(t *testing.T, args ...string) *exec.Cmd {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return exec.Command(path, args...)
+	cmd := exec.Command(path, args...)
+	cmd.Env = process.Environment()
+	return cmd
 }
 
 // run runs leasehold and returns its output and exit code.

@@ -67,7 +67,11 @@ func startPostgres() (*postgresServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "pg") // a socket's path is limited to about 100 bytes
+	// TMPDIR is the second choice, because a socket's path is limited to about 100 bytes.
+	dir, err := os.MkdirTemp("/tmp", "pg")
+	if err != nil {
+		dir, err = os.MkdirTemp("", "pg")
+	}
 	if err != nil {
 		return nil, err
 	}
