@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
+	"leasehold/internal/oserr"
 	"leasehold/internal/plain"
 )
 
@@ -89,7 +91,11 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 // listensOn reports whether connections to a loopback address reach this node. The command line alone does
 // not show that, because a container has its own ports, although the host sees its processes.
 func (p nodeProcess) listensOn(address string) bool {
-	return p.address == address && !inOtherNetwork(p.PID) && listening(address)
+	if p.address != address || inOtherNetwork(p.PID) {
+		return false
+	}
+	// Only a refusal proves that nobody listens. A connection to a paused node can time out.
+	return !oserr.Is(tryConnection(address), syscall.ECONNREFUSED)
 }
 
 // inOtherNetwork reports whether a process is known to be in another network namespace. On Linux, each

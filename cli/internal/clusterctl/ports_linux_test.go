@@ -1,6 +1,8 @@
 package clusterctl
 
 import (
+	"net"
+	"os"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -41,5 +43,31 @@ func TestPorts_BelongOnlyToNodesInThisNetworkNamespace(t *testing.T) {
 				t.Errorf("the listener is %q; want it to be alice's: %v", got, want)
 			}
 		})
+	}
+}
+
+// A paused node accepts no connections, so its backlog fills up and further connections time out.
+func TestPorts_BelongToANodeWhoseBacklogIsFull(t *testing.T) {
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	socket, err := listener.File()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	if err := syscall.Listen(int(socket.Fd()), 0); err != nil { // shortens the backlog
+		t.Fatal(err)
+	}
+	node := nodeProcess{Info: process.Info{PID: os.Getpid()}, address: listener.Addr().String()}
+	for attempt := 0; !os.IsTimeout(tryConnection(node.address)); attempt++ {
+		if attempt == 100 {
+			t.Skip("inconclusive: this system does not let a connection to a full backlog time out")
+		}
+	}
+	if !node.listensOn(node.address) {
+		t.Error("a connection timed out, and the port counts as free; want it to belong to the node")
 	}
 }

@@ -166,10 +166,13 @@ func (c *cluster) awaitExit(limit time.Duration, procs processSet) (left process
 
 // listening reports whether a process accepts connections at a loopback address. Windows takes long to
 // refuse a connection, whereas even a paused process accepts it immediately.
-func listening(address string) bool {
+func listening(address string) bool { return tryConnection(address) == nil }
+
+// tryConnection opens a connection to a loopback address, and closes it again.
+func tryConnection(address string) error {
 	conn, err := net.DialTimeout("tcp", address, 100*time.Millisecond)
 	if err == nil {
 		conn.Close()
 	}
-	return err == nil
+	return err
 }
