@@ -44,7 +44,7 @@ func Unusable(name string, err error) error {
 	return Damagef("%s is damaged: %w", name, err)
 }
 
-// CannotLockOrMap reports whether an error of flock or mmap means that the file system lacks that call.
+// CannotLockOrMap reports whether an error of flock, mmap or fsync means that the file system lacks that call.
 // bbolt returns these errors without the name of the call, whereas opening or writing fails with a PathError.
 func CannotLockOrMap(err error) bool {
 	isRefused := errors.Is(err, errors.ErrUnsupported) || Is(err, syscall.ENOLCK) || Is(err, syscall.ENODEV) || Is(err, syscall.EINVAL)
@@ -54,5 +54,5 @@ func CannotLockOrMap(err error) bool {
 // Unsupported returns the error for a file system that lacks a feature. The caller adds the directory.
 func Unsupported(feature string, cause error) error {
 	return fmt.Errorf("the file system must support %s (%w); choose a directory on another file system with --data, "+
-		"or with LEASEHOLD_CLUSTER_DIR for a local cluster, and move any existing data there", feature, cause)
+		"or with LEASEHOLD_CLUSTER_DIR for a local cluster, and move any existing data only while its nodes are stopped", feature, cause)
 }
