@@ -83,9 +83,10 @@ const identity = (vnode) => (typeof vnode === 'string' ? '' : `${vnode.tag} ${vn
 function intactChildren(parent, children) {
   const nodes = children.map(({ node }) => node);
   const isInPlace = parent.firstChild === nodes[0] && nodes.every((node, i) => node.nextSibling === (nodes[i + 1] ?? null));
-  const foreignTags = isInPlace ? [] : [...parent.children].filter((child) => !nodes.includes(child)).map((child) => child.localName);
+  // A translator's copy contains text, unlike the icons that browser extensions add.
+  const copies = isInPlace ? [] : [...parent.children].filter((child) => !nodes.includes(child) && child.textContent);
   return children.filter(({ vnode, node }) => (isInPlace || parent.contains(node))
-    && (typeof vnode === 'string' ? node.nodeValue === vnode : !foreignTags.includes(vnode.tag)));
+    && (typeof vnode === 'string' ? node.nodeValue === vnode : !copies.some((copy) => copy.localName === vnode.tag)));
 }
 
 /**
