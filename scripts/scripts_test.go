@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -60,8 +61,11 @@ type shell struct {
 }
 
 // environment returns the variables of a child process. The user's LEASEHOLD_ variables are left out.
-// The language and the time zone remain, because the scripts must work with all of them.
-func (s shell) environment() []string { return append(process.Environment(), s.env...) }
+// LANG and TZ remain, because the scripts must work with all their values. LC_ALL is empty, because
+// bash warns if it names a locale that is not installed.
+func (s shell) environment() []string {
+	return slices.Concat(process.Environment(), []string{"LC_ALL="}, s.env)
+}
 
 // result is the combined stdout and stderr of a command, and its exit code.
 type result struct {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -47,7 +48,8 @@ func startInteractive(t *testing.T, env []string, name string, args ...string) *
 	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	t.Cleanup(cancel)
 	c := &interactive{Cmd: exec.CommandContext(ctx, name, args...), lines: make(chan string, 100)}
-	c.Env = append(process.Environment(), env...)
+	// Bash would print a warning if LC_ALL named a locale that is not installed.
+	c.Env = slices.Concat(process.Environment(), []string{"LC_ALL="}, env)
 	c.WaitDelay = time.Second // children of a killed shell may keep its output open
 	in, err := c.StdinPipe()
 	if err != nil {
