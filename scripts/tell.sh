@@ -4,11 +4,15 @@
 
 if [[ -t 1 && ! ${NO_COLOR:-} ]]; then bold=$'\e[1m' plain=$'\e[0m'; else bold='' plain=''; fi
 
-# Text is wrapped at 100 columns, or at the width of a narrower terminal. A terminal that does not know
-# its size reports 0 columns.
-width=100
-{ size=$(stty size <&3 2>/dev/null) || size=0; } 3>&1
-if ((${size#* } >= 20 && ${size#* } < width)); then width=${size#* }; fi
+# measure_width: sets $width to 100 columns, or to fewer if standard output is a narrower terminal. A
+# terminal that does not know its size reports 0 columns.
+measure_width() {
+  local size=0
+  if [[ -t 1 ]]; then { size=$(stty size <&3 2>/dev/null) || size=0; } 3>&1; fi
+  width=${size#* }
+  ((width >= 20 && width < 100)) || width=100
+}
+measure_width
 
 # If LC_ALL names a locale that is not installed, every script begins its output with a warning of bash.
 if [[ ${LC_ALL:-} && $("$BASH" -c : 2>&1) ]]; then export LC_ALL=C; fi
@@ -37,11 +41,13 @@ say() {
 # say_bold TEXT: prints an empty line, and then the text in bold.
 say_bold() { printf '\n%s%s%s\n' "$bold" "$(wrap <<<"$1")" "$plain"; }
 
-# say_item LABEL TEXT: prints an item of a list. In a narrow terminal, the text is wrapped beside the label.
+# say_path LINE: prints a line that contains a path. It is not wrapped, so that the path can be copied.
+say_path() { printf '%s\n' "$1"; }
+
+# say_item LABEL TEXT...: prints an item of a list, and wraps its text beside the label.
 say_item() {
-  ((width < 100)) || { say "$1$2"; return; }
   printf %s "$1"
-  width=$((width - ${#1})) wrap <<<"$2" | sed "2,\$s/^/${1//?/ }/"
+  width=$((width - ${#1})) wrap <<<"${*:2}" | sed "2,\$s/^/${1//?/ }/"
 }
 
 # not_as_expected WHAT EXPECTED GOT: reports a failed check and exits with code 1.

@@ -94,12 +94,13 @@ for index in 1 2 3; do
 done
 # If the first leader was replaced immediately, entry 3 is the noop of its successor.
 expect "the first two entries" "configuration noop" "${kinds[0]} ${kinds[1]}"
-say "" "configuration  This entry lists the members. Each node writes it at its first start, in term 1," \
-  "               before there is any leader. An election increases the term, so the first leader" \
-  "               has term 2, or a higher term if the first election fails." \
-  "noop           Every new leader appends an empty entry (section 8 of the paper). Committing it" \
-  "               also commits all earlier entries." \
-  "lead           This entry is leasehold's own. It records the new leader, which begins to serve" \
-  "               clients once it has applied the entry."
+say ""
+say_item "configuration  " "This entry lists the members. Each node writes it at its first start, in term 1," \
+  "before there is any leader. An election increases the term, so the first leader has term 2, or a" \
+  "higher term if the first election fails."
+say_item "noop           " "Every new leader appends an empty entry (section 8 of the paper). Committing it" \
+  "also commits all earlier entries."
+say_item "lead           " "This entry is leasehold's own. It records the new leader, which begins to serve" \
+  "clients once it has applied the entry."
 
 end_lab "A token is the index of the log entry that granted the lease, and a majority of the nodes has that entry."

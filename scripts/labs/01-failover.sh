@@ -124,7 +124,8 @@ predict "What took most of that time?" \
   "*The followers waited for their timers." \
   "The new leader copied the log to its follower." \
   "The two followers exchanged votes."
-say "The nodes logged these lines, in $LEASEHOLD_CLUSTER_DIR/n?.log:" "$election"
+say_path "The nodes logged these lines, in $LEASEHOLD_CLUSTER_DIR/n?.log:"
+say "$election"
 reveal "Nothing tells a follower whether a silent leader has crashed or is only slow, so a timeout is a" \
   "guess. A follower gives up on the leader after 500 ms of silence, but it checks only at random" \
   "intervals of 500 to 1000 ms. The first follower that notices usually cannot win yet. It first asks" \

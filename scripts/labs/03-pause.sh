@@ -113,8 +113,8 @@ predict "Did the lease server do anything wrong?" \
 must "$binary" timeline --name jobs/report --svg "$(result_file svg)" "$private_dir/alice.jsonl" "$private_dir/bob.jsonl"
 overlap=$(sed -n 's/^belief_overlap_ms //p' <<<"$output")
 reveal "For $overlap ms, both workers believed that they held the lease. No lease server can prevent that." \
-  "Only the protected resource can prevent the damage, by comparing fencing tokens." \
-  "Open $(typed "$(result_file svg)") in a browser to see the timeline of your run."
+  "Only the protected resource can prevent the damage, by comparing fencing tokens."
+say_path "Open $(typed "$(result_file svg)") in a browser to see the timeline of your run."
 evidence "ms in which two believed at once" "$overlap"
 
 if protected; then

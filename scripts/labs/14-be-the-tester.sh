@@ -192,7 +192,8 @@ chapter "Read the report"
 say "This is the first violation of each property. One bug can violate many properties, so look for the" \
   "violation that explains the others." ""
 first_violations
-say "" "Open $(typed "$(result_file html)") in a browser to see the full report."
+say ""
+say_path "Open $(typed "$(result_file html)") in a browser to see the full report."
 predict "Which bug does this program have?" "${suspects[@]}"
 reveal "${secret#*$'\n\n'}"
 

@@ -67,7 +67,7 @@ begin_lab() {
   cd "$repo" || exit 3
   (build_if_missing) || exit 3
   exec 3>&1
-  [[ ! $json ]] || exec 1>&2
+  [[ ! $json ]] || { exec 1>&2 && measure_width; }
   clean_up_after_killed_labs
   lab_began=$(now_ms)
   use_private_cluster "${TMPDIR:-/tmp}"
@@ -140,7 +140,7 @@ close_lab() {
     [[ ! $json ]] || result_json >&3
   fi
   if ((code == 1)) && tail -n 50 "$LEASEHOLD_CLUSTER_DIR"/n?.log >"$private_dir/logs" 2>/dev/null; then
-    cp "$private_dir/logs" "$(result_file log)" && say "The last lines of the nodes' logs are in $(typed "$(result_file log)")." >&2
+    cp "$private_dir/logs" "$(result_file log)" && say_path "The last lines of the nodes' logs are in $(typed "$(result_file log)")." >&2
   fi
   stop_private_cluster 0
   rm -f -- "$labs_running/$$"
@@ -218,7 +218,8 @@ lab_cluster() {
   export LEASEHOLD_SERVER
   exports="export LEASEHOLD_CLUSTER_DIR=$(printf %q "$LEASEHOLD_CLUSTER_DIR") LEASEHOLD_BASE_PORT=$LEASEHOLD_BASE_PORT LEASEHOLD_SERVER=$LEASEHOLD_SERVER"
   [[ ! $LEASEHOLD_SERVE_FLAGS ]] || exports+=" LEASEHOLD_SERVE_FLAGS='$LEASEHOLD_SERVE_FLAGS'"
-  say "To explore the cluster from a second terminal, change to $repo and run this export command:"
+  say "To explore the cluster from a second terminal, run these commands there:"
+  show "$(typed cd "$repo")"
   show "$exports"
   must scripts/cluster.sh start "$1" ${lab_mode:+"$lab_mode"}
   web_ui=$(web_ui_in "$output")
