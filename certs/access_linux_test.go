@@ -81,7 +81,8 @@ func TestCreate_KeepsTheOwnerWherePermitted(t *testing.T) {
 		}
 		succeed(t, os.Chown(f.Cert, 1234, c.group), os.Chmod(f.Cert, 0o640))
 		succeed(t, os.Chmod(f.Key, c.mode), os.Chmod(filepath.Join(dir, "ca-key.pem"), 0o644))
-		succeed(t, os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o777), createAs(c.user, dir))
+		t.Chdir(dir) // the other user may not be allowed to enter TMPDIR
+		succeed(t, os.Chmod(dir, 0o777), createAs(c.user, "."))
 		if got := accessOf(t, f.Key); got != c.want {
 			t.Errorf("user %d renewed a key with 1234:%d %o, and it has %s, want %s", c.user, c.group, c.mode, got, c.want)
 		}
