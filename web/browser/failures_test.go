@@ -256,6 +256,7 @@ func TestUI_ClaimsNothingAboutLeasesUntilARestartedNodeLearnsTheCommitIndex(t *t
 
 			p := open(t, n.url)
 			p.expectDown(c.others(n)...)
+			p.expectStatus(410, "/v1/events") // the new leader may have restarted from a later snapshot
 			p.waitForText(".list", "until a leader tells it which entries are committed")
 			p.showView("Leases")
 			p.waitForText(".table-note", "No lease is known yet")
