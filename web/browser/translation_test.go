@@ -147,6 +147,12 @@ func TestUI_ReportsChangesInATranslatedSentence(t *testing.T) {
 		}
 	}
 
+	// The elements of a browser extension are not a translation, so they stay when the children change.
+	const extension = `p.append(input.cloneNode(), Object.assign(copy(b, ' HELP'), { className: 'marked' }))`
+	if got := eval[result](p, fmt.Sprintf(editSentence, extension, `['now ', ...original()]`)); got.Marked != 1 || !got.KeepsInput {
+		t.Errorf("after an extension added elements and the sentence changed: got %+v, want its element and the input kept", got)
+	}
+
 	// "Show original" puts back either the original nodes or equal ones.
 	const showOriginal = `p.replaceChildren(font('N1 LEADS'), b, input, i), render(p, original()), p.replaceChildren(n1, ' leads ', b, with_, input, i)`
 	got := eval[result](p, fmt.Sprintf(editSentence, showOriginal, `original().with(0, 'n2').with(1, ' won ')`))

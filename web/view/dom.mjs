@@ -83,10 +83,12 @@ const identity = (vnode) => (typeof vnode === 'string' ? '' : `${vnode.tag} ${vn
 function intactChildren(parent, children) {
   const nodes = children.map(({ node }) => node);
   const isInPlace = parent.firstChild === nodes[0] && nodes.every((node, i) => node.nextSibling === (nodes[i + 1] ?? null));
-  // A translator's copy contains text, unlike the icons that browser extensions add.
-  const copies = isInPlace ? [] : [...parent.children].filter((child) => !nodes.includes(child) && child.textContent);
+  // Unlike an element that a browser extension adds, a translator's copy has text and the class of its original.
+  const foreign = isInPlace ? [] : [...parent.children].filter((child) => !nodes.includes(child) && child.textContent);
+  const isCopied = (/** @type {Element} */ original) => foreign.some((child) => child.localName === original.localName
+    && child.getAttribute('class') === original.getAttribute('class'));
   return children.filter(({ vnode, node }) => (isInPlace || parent.contains(node))
-    && (typeof vnode === 'string' ? node.nodeValue === vnode : !copies.some((copy) => copy.localName === vnode.tag)));
+    && (typeof vnode === 'string' ? node.nodeValue === vnode : !isCopied(/** @type {Element} */ (node))));
 }
 
 /**
@@ -101,7 +103,7 @@ function intactChildren(parent, children) {
 function patchChildren(parent, old, vnodes) {
   if (old.length === vnodes.length && vnodes.every((vnode, i) => vnode === old[i].vnode)) return old; // This avoids reading the DOM.
   const intact = old.length > 0 ? intactChildren(parent, old) : old;
-  const isTranslated = intact.length < old.length;
+  const isTranslated = intact.length < old.length || old.some(({ node }) => node.parentNode !== parent);
   const isOutdated = isTranslated && old.some((child, i) => !intact.includes(child) && JSON.stringify(child.vnode) !== JSON.stringify(vnodes[i]));
   if (!isOutdated && old.length === vnodes.length && vnodes.every((vnode, i) => identity(vnode) === identity(old[i].vnode))) {
     vnodes.forEach((vnode, i) => patch(old[i], vnode));
@@ -112,7 +114,9 @@ function patchChildren(parent, old, vnodes) {
   const next = vnodes.map((vnode) => patch(unused.get(identity(vnode))?.shift() ?? create(parent, vnode), vnode));
   // Removing first means that the others need not move. An element that moves loses the focus.
   const kept = new Set(next.map(({ node }) => node));
-  if (old.length > 0) for (const node of [...parent.childNodes]) if (!kept.has(node)) remove(parent, node);
+  // Without a translation, any other node belongs to somebody else, such as a browser extension.
+  const previous = isTranslated ? [...parent.childNodes] : old.map(({ node }) => node);
+  for (const node of previous) if (!kept.has(node)) remove(parent, node);
   let position = parent.firstChild;
   for (const { node } of next) {
     if (node === position) position = node.nextSibling;
