@@ -33,10 +33,11 @@ PATCHING = $(wildcard ./cli/internal/exercise/plantedbug ./torture/mutants)
 # The tests of these packages mostly wait for processes that they have started.
 WAITING = ./cli ./docs/clients ./scripts ./torture ./cli/internal/conformance
 
-.PHONY: help build dist playground dist/playground cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
+TARGETS = help build dist playground dist/playground cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
 	test test-all test-packages test-processes test-examples \
 	check check-computing check-waiting check-shortened check-seeded check-mutants check-others check-upgrade check-clients check-conformance check-readmes \
 	clients solutions apidiff kube-elector sim swarm mutants torture fuzz
+.PHONY: $(TARGETS)
 
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-13s %s\n", $$1, $$2 }' Makefile
@@ -64,7 +65,10 @@ status: ## show the nodes of the local cluster, and any partition
 stop: ## stop the local cluster (more: scripts/cluster.sh help)
 	scripts/cluster.sh stop
 
+# Without this check, `make wipe n2` would delete all nodes before it reports the unknown target.
+wipe: UNKNOWN = $(filter-out $(TARGETS) $(NUMBER) timed-%,$(MAKECMDGOALS))
 wipe: stop ## stop the local cluster and delete its data
+	$(if $(UNKNOWN),$(error nothing was deleted, because "$(UNKNOWN)" is not a target; wipe deletes the data of all nodes))
 	scripts/cluster.sh wipe
 
 demo: build ## show the main ideas on three real nodes, step by step

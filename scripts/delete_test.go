@@ -1,0 +1,26 @@
+package scripts_test
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+func TestLabReset_DeletesNothingIfItHasAnArgument(t *testing.T) {
+	const saved = "data/labs/01-failover.json"
+	s := cloneWith(t, map[string]string{saved: "{}"})
+	s.run(t, "scripts/lab.sh", "reset", "--help").expect(t, 0, "usage: ")
+	for _, argument := range []string{"3", "", "--yes"} {
+		s.run(t, "scripts/lab.sh", "reset", argument).expect(t, 3, "nothing was deleted")
+	}
+	s.run(t, "test", "-e", saved).expect(t, 0)
+	s.run(t, "scripts/lab.sh", "reset").expect(t, 0, "deleted the lab results")
+	s.run(t, "test", "-e", saved).expect(t, 1)
+}
+
+func TestMakeWipe_DeletesNothingIfItHasAnUnknownWord(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start", "--manual").expect(t, 0)
+	c.make(t, "wipe", "n2").expect(t, 2, `nothing was deleted, because "n2"`)
+	c.run(t, "test", "-e", filepath.Join(c.folder, "n1")).expect(t, 0)
+	c.make(t, "stop", "wipe", "help").expect(t, 0, "deleted the cluster")
+}
