@@ -5,7 +5,7 @@
 # configures cluster.sh to use them. When the script exits for any reason, the nodes are stopped and
 # the directory is removed.
 use_private_cluster() {
-  private_dir=$(mktemp -d "${1%/}/leasehold.XXXXXX")
+  private_dir=$(mktemp -d "${1%/}/leasehold.XXXXXX") || return
   # Set these variables before the traps. The traps stop the cluster that the variables refer to,
   # and until now that is the user's own cluster.
   export LEASEHOLD_CLUSTER_DIR=$private_dir/cluster LEASEHOLD_BASE_PORT=

@@ -12,15 +12,6 @@ mutant=$private_dir/bin/mutant
 findings=$private_dir/findings.txt # the complete output of the latest torture test
 PATH=$private_dir/bin:$PATH
 
-# build_mutant WHICH: builds a mutant by its ID, or a secret mutant if WHICH is a number.
-build_mutant() {
-  if ! command -v go >/dev/null; then
-    echo "This lab needs Go to build leasehold with a bug. Install Go (see go.mod for the version) and try again." >&2
-    exit 3
-  fi
-  must go run ./torture/mutants/build "$1" "$mutant"
-}
-
 # summary: reduces the output of a torture test to its verdict and the violated properties. Any other
 # text, such as an error message, passes unchanged.
 summary() {
@@ -45,6 +36,7 @@ count_findings() {
 # torture PROGRAM FLAG...: runs the torture test, and counts its findings.
 torture() {
   filter=summary run "$1" torture "${@:2}"
+  ((code != 3)) || exit 3 # the test could not run, and has printed why
   count_findings
   say "  $holding properties hold."
 }
@@ -57,7 +49,7 @@ leader_is_gone() { [[ $(status_of "$leader" role) != leader ]]; }
 if ! protected; then
   chapter "A program that seems to work"
   say "We build leasehold with a bug that is no secret: only the first leader of a cluster expires leases."
-  build_mutant M15
+  build_mutant M15 "$mutant"
   export LEASEHOLD=$mutant
   lab_cluster 3
   # The mutant recognizes the first leader by its term, which a split vote would increase.
@@ -155,7 +147,7 @@ seed=$((10#$seed))
 
 chapter "A secret bug"
 say "We build a version of leasehold with one hidden bug, and call it mutant. The number selects the bug."
-build_mutant "$seed"
+build_mutant "$seed" "$mutant"
 secret=$(base64 -d <"$mutant.answer") # the mutant's ID, its property and its name, then an explanation
 choose_suspects "${secret%% *}"
 say "" "The program has one of these bugs:"

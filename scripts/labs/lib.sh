@@ -43,6 +43,8 @@ labs_running=$repo/data/labs/running
 # The path is absolute, because the script's header is read after changing the directory.
 lab_script=$(readlink -f "$0")
 yes='' json='' web_ui_explained='' protection=1 verdict=failed conclusion='' guesses=() evidences=()
+original_binary=$binary # without a deliberate bug
+control=start_new_cluster # see machine_works
 lab_mode='' # manual.sh sets it to --manual, in which a new cluster has no leader
 workers=()  # the names of the background processes, indexed by process ID
 
@@ -70,7 +72,7 @@ begin_lab() {
   [[ ! $json ]] || { exec 1>&2 && measure_width; }
   clean_up_after_killed_labs
   lab_began=$(now_ms)
-  use_private_cluster "${TMPDIR:-/tmp}"
+  use_private_cluster "${TMPDIR:-/tmp}" || exit 3
   trap close_lab EXIT
   export TMPDIR=$private_dir # go build leaves its files there when it is interrupted
   mkdir -p "$lab_results" "$labs_running" || exit 3
@@ -119,7 +121,7 @@ end_lab() {
 # close_lab: saves the result, stops all processes and removes all temporary files. It is the EXIT
 # trap.
 close_lab() {
-  local code=$? pid
+  local code=$? pid logs=''
   set +e
   trap '' HUP INT TERM PIPE
   [[ $code != 0 || $verdict == passed ]] || code=1 # bash 3.2 reports 0 after it has met an unset variable
@@ -134,17 +136,36 @@ close_lab() {
       "That is a good way to learn. Run the lab again to see the experiment as it was planned." >&2
     code=2
   fi
-  ((code != 2)) || verdict=inconclusive
+  ((code != 1)) || logs=$(tail -n 50 "$LEASEHOLD_CLUSTER_DIR"/n?.log 2>/dev/null)
+  if ((code == 1)) && ! machine_works; then code=3; fi
+  ((code != 2 && code != 3)) || verdict=inconclusive
   if ((code < 128)); then
     ((code == 3)) || save_result # a lab that could not run, or was left with Ctrl-D, has no result
     [[ ! $json ]] || result_json >&3
   fi
-  if ((code == 1)) && tail -n 50 "$LEASEHOLD_CLUSTER_DIR"/n?.log >"$private_dir/logs" 2>/dev/null; then
-    cp "$private_dir/logs" "$(result_file log)" && say_path "The last lines of the nodes' logs are in $(typed "$(result_file log)")." >&2
+  if ((code == 1)) && [[ $logs ]]; then
+    printf '%s\n' "$logs" >"$(result_file log)" && say_path "The last lines of the nodes' logs are in $(typed "$(result_file log)")." >&2
   fi
   stop_private_cluster 0
   rm -f -- "$labs_running/$$"
   end_by "$code"
+}
+
+# machine_works: runs $control, which builds or starts a program that is known to be right. If that
+# fails too, the lab's failure is the machine's, and this function prints the error and fails.
+machine_works() {
+  local error
+  error=$("$control" 2>&1 3>&- </dev/null) && return 0 # in a trap, a bare return has the code of the lab
+  say "" "INCONCLUSIVE: a program that is known to be right also fails on this machine, so no result is saved:" >&2
+  printf '%s\n' "$error" >&2
+  return 1
+}
+
+# start_new_cluster: replaces the lab's cluster. The old files remain, so that a full disk stays full.
+start_new_cluster() {
+  scripts/cluster.sh stop >/dev/null
+  [[ ! -e $LEASEHOLD_CLUSTER_DIR ]] || mv -- "$LEASEHOLD_CLUSTER_DIR" "$private_dir/failed"
+  LEASEHOLD=$original_binary LEASEHOLD_SERVE_FLAGS='' scripts/cluster.sh start "${cluster_size:-3}" >/dev/null
 }
 
 # result_file EXTENSION: prints the path of a file that this run leaves for the student.
@@ -212,6 +233,7 @@ result_json() {
 # do not need --server. It prints the address of the web UI's view $web_view, by default "cluster".
 lab_cluster() {
   local i exports web_ui
+  cluster_size=$1
   export LEASEHOLD_SERVE_FLAGS="${*:2}"
   LEASEHOLD_SERVER=
   for ((i = 1; i <= $1; i++)); do LEASEHOLD_SERVER+=${LEASEHOLD_SERVER:+,}127.0.0.1:$((LEASEHOLD_BASE_PORT + i)); done
@@ -239,10 +261,23 @@ address_of() { echo "127.0.0.1:$((LEASEHOLD_BASE_PORT + ${1#n}))"; }
 # change at any time.
 find_leader() { leader=$(wait_for_leader 20) || not_as_expected "the cluster" "a leader" "none"; }
 
+# build_with CONTROL ARGUMENT...: shows and runs a go command. If it fails, the function CONTROL decides
+# whether the machine is at fault.
+build_with() {
+  command -v go >/dev/null || { echo "$lab: this lab builds programs with Go; install it (see go.mod for the version)" >&2 && exit 3; }
+  control=$1
+  must go "${@:2}"
+  control=start_new_cluster
+}
+
+run_without_bug() { go run -trimpath -buildvcs=false . version; }
+
+# build_mutant WHICH FILE: builds a mutant by its ID, or a secret mutant if WHICH is a number.
+build_mutant() { build_with run_without_bug run ./torture/mutants/build "$1" "$2"; }
+
 # use_mutant M2: builds leasehold with that deliberate bug, and uses it for the rest of the lab.
 use_mutant() {
-  command -v go >/dev/null || { echo "$lab: Go is required to build leasehold with a deliberate bug (see go.mod for the version)" >&2 && exit 3; }
-  TMPDIR=$private_dir must go run ./torture/mutants/build "$1" "$private_dir/$1"
+  build_mutant "$1" "$private_dir/$1"
   export LEASEHOLD=$private_dir/$1
   binary=$LEASEHOLD
 }
