@@ -80,3 +80,53 @@ func TestExercise_OffersNoHintIfThereIsNone(t *testing.T) {
 		t.Errorf("got %+v, want a command that repeats the failure, and none with --hint", r)
 	}
 }
+
+func TestExercise_FailsCodeThatCrashesAtItsStart(t *testing.T) {
+	const crash = `package main; import _ "github.com/hashicorp/raft-boltdb/v2"; func main() { panic("oops") }`
+	run(t, "", "exercise", "3", results(t, "go", map[string]string{"main.go": crash})).expect(t, 1, "panic: oops", "")
+}
+
+// breakGoAndPython makes both languages fail for any program.
+func breakGoAndPython(t *testing.T) {
+	t.Helper()
+	bin := t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "python3"), []byte("#!/bin/sh\necho no standard library; exit 1\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	t.Setenv("GOCACHE", "off")
+}
+
+func TestExercise_MachineFails_NamesTheErrorAndKeepsTheSavedResult(t *testing.T) {
+	for language, cause := range map[string]string{"go": "GOCACHE=off", "python": "no standard library"} {
+		saved := exercise.ResultsDir + "/1-fenced-store." + language + ".json"
+		t.Chdir(results(t, "repository", map[string]string{
+			"go.mod": "module m\n", saved: storeResult(6),
+			exercise.WorkDir + "/1-fenced-store/go/main.go":     "package main\nfunc main() {}\n",
+			exercise.WorkDir + "/1-fenced-store/python/main.py": "",
+		}))
+		breakGoAndPython(t)
+		run(t, "", "exercise", "--in", language, "1").expect(t, 3, "INCONCLUSIVE", cause)
+		run(t, "", "exercise", "--in", language, "--json", "1").expect(t, 3, `"stages_passed":null`, cause)
+		if text, err := os.ReadFile(saved); string(text) != storeResult(6) {
+			t.Errorf("the saved result is now %q (%v), want it unchanged", text, err)
+		}
+	}
+}
+
+func TestSaveResult_AnInconclusiveResultReplacesNoOther(t *testing.T) {
+	root := t.TempDir()
+	for _, tt := range []struct{ save, want exercise.Verdict }{
+		{exercise.NoVerdict, exercise.NoVerdict},
+		{exercise.Passed, exercise.Passed},
+		{exercise.NoVerdict, exercise.Passed},
+		{exercise.Failed, exercise.Failed},
+	} {
+		if err := saveResult(root, "go", exercise.Result{Exercise: "e", Verdict: tt.save}); err != nil {
+			t.Fatal(err)
+		}
+		if text, err := os.ReadFile(filepath.Join(root, exercise.ResultsDir, "e.go.json")); !strings.Contains(string(text), `"`+string(tt.want)+`"`) {
+			t.Errorf("after saving the verdict %s, the file is %s (%v), want the verdict %s", tt.save, text, err, tt.want)
+		}
+	}
+}

@@ -18,8 +18,8 @@ import (
 	"leasehold/internal/process"
 )
 
-// Build finds the student's program in job.Dir, compiles it if necessary, and sets job.Command. The
-// program is an executable file named run, or else the Go files, or else main.py.
+// Build finds the student's program in job.Dir, compiles it if necessary, and sets job.Command and
+// job.Control. The program is an executable file named run, or else the Go files, or else main.py.
 func Build(ctx context.Context, job *Job) error {
 	sources, copies, err := GoSources(job.Dir)
 	if err != nil {
@@ -35,7 +35,11 @@ func Build(ctx context.Context, job *Job) error {
 	switch {
 	case has("run"):
 		job.Command = []string{filepath.Join(job.Dir, "run")}
-		return checkExecutable(job.Command[0])
+		if err := checkExecutable(job.Command[0]); err != nil {
+			return err
+		}
+		job.Control = writeData // the language is unknown
+		return nil
 	case len(sources) > 0:
 		job.NoteCopies(copies)
 		return buildGo(ctx, job, sources)
@@ -46,6 +50,7 @@ func Build(ctx context.Context, job *Job) error {
 		}
 		// -B leaves no __pycache__ in the student's directory, and -u shows output before a crash.
 		job.Command = []string{python, "-B", "-u", filepath.Join(job.Dir, "main.py")}
+		job.Control = runProgram(pythonProgram)
 		return nil
 	}
 	return &Failure{Explanation: "There is no program in " + job.Dir + ". The directory must contain Go files, main.py, or an executable file named run."}
@@ -55,6 +60,9 @@ func Build(ctx context.Context, job *Job) error {
 // "exec format error".
 func checkExecutable(file string) error {
 	if _, err := exec.LookPath(file); err != nil {
+		if info, statErr := os.Stat(file); statErr == nil && info.Mode().IsRegular() && info.Mode()&0o100 != 0 {
+			return fmt.Errorf("this machine does not allow the check to execute the file run: %w", err)
+		}
 		return &Failure{Explanation: "The file run is not executable. Make it executable with: chmod +x run"}
 	}
 	f, err := os.Open(file)
@@ -76,19 +84,25 @@ func checkExecutable(file string) error {
 // buildGo compiles the files in the module of the repository, so that they can import the libraries
 // that leasehold uses, wherever they are stored.
 func buildGo(ctx context.Context, job *Job, sources []string) error {
+	control := goProgram
 	for _, source := range sources {
 		file, err := parser.ParseFile(token.NewFileSet(), source, nil, parser.ImportsOnly)
 		if err != nil {
 			continue // the compiler explains it
 		}
 		for _, spec := range file.Imports {
-			if path := strings.Trim(spec.Path.Value, "\"`"); strings.HasPrefix(path, "leasehold/") {
+			path := strings.Trim(spec.Path.Value, "\"`")
+			if path == "github.com/hashicorp/raft-boltdb/v2" {
+				control = raftProgram
+			}
+			if strings.HasPrefix(path, "leasehold/") {
 				return &Failure{Explanation: fmt.Sprintf("%s imports %s. The exercise is to write that code yourself, "+
 					"so a solution must not import leasehold's packages.", filepath.Base(source), path)}
 			}
 		}
 	}
 	job.Command = []string{filepath.Join(job.Scratch, "solution")}
+	job.Control = runProgram(control)
 	return Compile(ctx, job, append([]string{"build", "-trimpath", "-buildvcs=false", "-o", job.Command[0]}, sources...)...)
 }
 
@@ -96,8 +110,9 @@ func buildGo(ctx context.Context, job *Job, sources []string) error {
 // messages if the command fails.
 func Compile(ctx context.Context, job *Job, args ...string) error {
 	output, ok, err := runGo(ctx, job, args)
-	if err == nil && !ok && slices.ContainsFunc(output, isDownload) {
-		// Either the download failed or the code is wrong. Only a failed download is repeated.
+	if err == nil && !ok {
+		// The second attempt downloads only the modules that are still missing. It also finds compiled
+		// packages in the cache, as a control would, and so needs less memory and disk space.
 		output, ok, err = runGo(ctx, job, args)
 	}
 	switch {

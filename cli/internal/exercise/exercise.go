@@ -2,8 +2,8 @@
 //
 // An [Exercise] is a sequence of stages. [Exercise.Check] runs them in order and stops at the first
 // [Failure], which tells the student what happened and which rule it broke. A stage that could not
-// measure is [Inconclusive], and the check then gives no score. Each exercise has its stages in a
-// package below this one.
+// measure is [Inconclusive], and the check then gives no score. Neither does a failure that a [Control]
+// shows to be the machine's. Each exercise has its stages in a package below this one.
 package exercise
 
 import (
@@ -80,6 +80,8 @@ type Job struct {
 	Machine *machine.Meter
 	// Command starts the student's program. [Build] sets it.
 	Command []string
+	// Control tests the machine after a failure. [Exercise.Prepare] sets it before it builds or starts anything.
+	Control Control
 
 	copies []string // see NoteCopies
 }
@@ -98,6 +100,8 @@ type Failure struct {
 	HintWithheld bool `json:"-"`
 	// Output is the end of the output of the student's program or of the compiler.
 	Output []string `json:"output,omitempty"`
+	// Proven reports whether the failure is the solution's on any machine, so that it needs no [Control].
+	Proven bool `json:"-"`
 }
 
 func (f *Failure) Error() string { return f.Explanation }
@@ -155,7 +159,7 @@ func (e Exercise) runStages(ctx context.Context, job *Job, report func(Stage, Ve
 	if err := runWithin(ctx, prepareLimit, e.Prepare, job); err == errOutOfTime {
 		return "", Inconclusive(fmt.Sprintf("the solution was not compiled within %v", prepareLimit))
 	} else if err != nil {
-		return "", err
+		return "", confirm(ctx, job, Stage{}, err)
 	}
 	var firstFailure error
 	for _, s := range e.Stages {
@@ -164,8 +168,10 @@ func (e Exercise) runStages(ctx context.Context, job *Job, report func(Stage, Ve
 		if err == errOutOfTime {
 			err = outOfTime(limit, period.Busy(limit))
 		}
+		took := time.Since(begun)
+		err = confirm(ctx, job, s, err)
 		if ctx.Err() == nil {
-			report(s, verdictOf(err), time.Since(begun))
+			report(s, verdictOf(err), took)
 		}
 		switch verdict := verdictOf(err); {
 		case verdict == Passed:

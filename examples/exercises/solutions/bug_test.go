@@ -132,15 +132,21 @@ func checkWrongFix(t *testing.T, fresh, file string) {
 	}
 }
 
-// The repair of every bug leads to the same sources, so one repaired copy stands for all of them.
-// The student's own test fails, and must not count.
-func TestRepairedCopy(t *testing.T) {
-	t.Parallel()
+// repairedCopy returns a working copy without a bug. The repair of every bug leads to the same sources.
+func repairedCopy(t *testing.T) string {
+	t.Helper()
 	work := t.TempDir()
 	for _, pkg := range []string{"lease", "cluster/expiry"} {
 		copyOver(t, filepath.Join(root, pkg), filepath.Join(work, pkg))
 	}
 	writeFile(t, filepath.Join(work, "seed"), "17\n")
+	return work
+}
+
+// The student's own test fails, and must not count.
+func TestRepairedCopy(t *testing.T) {
+	t.Parallel()
+	work := repairedCopy(t)
 	writeFile(t, filepath.Join(work, "lease/story_test.go"), "package lease\n\nfunc init() { panic(0) }\n")
 	for range *runs {
 		if r := check(t, "4", work); r.Failure != nil || r.Passed != r.Stages {

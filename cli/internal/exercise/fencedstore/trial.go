@@ -61,11 +61,12 @@ func (t *trial) stop(err error) {
 
 // fail ends the trial because the store has broken a rule. See [exercise.Failure] for the two texts.
 func (t *trial) fail(rule int, explanation, hint string) {
+	proven := rule != ruleInterface // a store that cannot start or write breaks that rule
 	if rule == ruleInterface && t.crashed {
 		rule, hint = ruleDurable, hint+" "+halfWritten+" "+crashRemains
 	}
 	t.store.Kill() // this also waits until all its output has been read
-	t.stop(&exercise.Failure{Story: t.story, Rule: rule, Explanation: explanation, Hint: strings.TrimSpace(hint), Output: t.store.Output(12)})
+	t.stop(&exercise.Failure{Story: t.story, Rule: rule, Explanation: explanation, Hint: strings.TrimSpace(hint), Output: t.store.Output(12), Proven: proven})
 }
 
 // timedOut is like fail, after a wait of the length patience. If the machine has stalled during the

@@ -92,6 +92,23 @@ func prepare(ctx context.Context, job *exercise.Job) error {
 	if err := writeOverlay(job); err != nil {
 		return err
 	}
+	job.Control = control
+	return compileSimulation(ctx, job)
+}
+
+// control repeats the build and the stage with the repository's own sources, which have no bug.
+func control(ctx context.Context, job *exercise.Job, stage exercise.Stage) error {
+	job.Dir = job.Root
+	if err := writeOverlay(job); err != nil {
+		return err
+	}
+	if err := compileSimulation(ctx, job); err != nil || stage.Check == nil {
+		return err
+	}
+	return stage.Check(ctx, job)
+}
+
+func compileSimulation(ctx context.Context, job *exercise.Job) error {
 	job.Notef("Compiling the simulation. The first time, this takes a few minutes.")
 	if err := replay.AddToOverlay(ctx, job.Root, overlayFile(job)); err != nil && ctx.Err() == nil {
 		job.Notef("The check works, but %v.", err)

@@ -69,7 +69,9 @@ func (s scenario) check(ctx context.Context, job *exercise.Job) error {
 	} else {
 		r := newRun(rec, job.Verbose)
 		r.hashChanged = hashChanged(job)
-		failure = r.diagnose(s.exactTimes)
+		if failure = r.diagnose(s.exactTimes); failure != nil {
+			failure.Proven = true // the simulation has its own clocks, disks and network
+		}
 		files["log.txt"], files["report.txt"] = r.logText(), r.reportText()
 	}
 	return finish(job, s.name, files, failure)

@@ -26,7 +26,7 @@ var Exercise = exercise.Exercise{
 	Title:       "Raft puzzles",
 	Language:    "commands",
 	Independent: true,
-	Prepare:     func(context.Context, *exercise.Job) error { return nil },
+	Prepare:     prepare,
 	Stages:      stages(),
 	Answer:      answer,
 }
@@ -84,6 +84,20 @@ var puzzles = []puzzle{
 	},
 }
 
+func prepare(_ context.Context, job *exercise.Job) error {
+	job.Control = control
+	return nil
+}
+
+// control starts a new cluster, because a replay takes a node that fails to start for a refused command.
+func control(ctx context.Context, job *exercise.Job, _ exercise.Stage) error {
+	r, err := startReplay(ctx, job)
+	if err == nil {
+		r.stop()
+	}
+	return err
+}
+
 func stages() (all []exercise.Stage) {
 	for _, p := range puzzles {
 		all = append(all, exercise.Stage{
@@ -135,7 +149,7 @@ func answer(dir, puzzleName string) (string, error) {
 func (p puzzle) check(ctx context.Context, job *exercise.Job) error {
 	file, err := findFile(job.Dir, p.name)
 	if file == "" {
-		return &exercise.Failure{Explanation: err.Error() + "."}
+		return &exercise.Failure{Explanation: err.Error() + ".", Proven: true}
 	} else if err != nil {
 		job.Notef("Warning: %v.", err)
 	}
@@ -148,7 +162,7 @@ func (p puzzle) check(ctx context.Context, job *exercise.Job) error {
 		err = cmp.Or(s.invalid, errors.New("the file has no commands that change the cluster"))
 	}
 	if err != nil {
-		return &exercise.Failure{Explanation: fmt.Sprintf("%s: %v.", file, err), Hint: p.hint}
+		return &exercise.Failure{Explanation: fmt.Sprintf("%s: %v.", file, err), Hint: p.hint, Proven: true}
 	}
 	for _, s.commands = range attempts {
 		err = p.checkAttempt(ctx, job, file, s)

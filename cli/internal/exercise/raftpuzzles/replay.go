@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -133,7 +134,24 @@ func (r *replay) perform(c command) (refused, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return refused, r.observe()
+	if err := r.observe(); err != nil || c.is("kill") || c.is("stop") {
+		return refused, err
+	}
+	return refused, r.checkSurvivors()
+}
+
+// checkSurvivors returns an error if a node has ended during the last command, which has stopped no node.
+// The nodes are known to be right, so the machine is at fault.
+func (r *replay) checkSurvivors() error {
+	before := r.history[len(r.history)-2]
+	for i, n := range r.history.last().nodes {
+		if n.process == dead && before.nodes[i].process != dead {
+			log, _ := os.ReadFile(filepath.Join(r.dir, n.id+".log")) // the log only improves the message
+			lines := strings.Split(strings.TrimSpace(string(log)), "\n")
+			return fmt.Errorf("%s stopped by itself on this machine, and its log ends with: %s", n.id, lines[len(lines)-1])
+		}
+	}
+	return nil
 }
 
 func (r *replay) begin(c command) error {

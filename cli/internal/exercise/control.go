@@ -1,0 +1,124 @@
+package exercise
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"leasehold/internal/process"
+)
+
+// A Control builds and starts a program that is known to be right, in the same way as the solution. If it
+// returns an error, the machine is at fault. Its job has a new, empty directory as both Dir and Scratch.
+// The stage is the one that has not passed, or zero if the solution could not be prepared.
+type Control func(context.Context, *Job, Stage) error
+
+// confirm returns the outcome of a step, unless the machine may have caused it and the control fails too.
+// The solution's files are still in job.Scratch, so a disk that was too full for them is still full.
+func confirm(ctx context.Context, job *Job, stage Stage, outcome error) error {
+	failure, failed := errors.AsType[*Failure](outcome)
+	_, inconclusive := errors.AsType[Inconclusive](outcome)
+	isInDoubt := inconclusive || failed && !failure.Proven
+	if !isInDoubt || job.Control == nil {
+		return outcome
+	}
+	err := runWithin(ctx, prepareLimit, func(ctx context.Context, job *Job) error {
+		dir, err := os.MkdirTemp(job.Scratch, "control")
+		if err != nil {
+			return err
+		}
+		own := *job
+		own.Dir, own.Scratch = dir, dir
+		own.IsDefault, own.Notef = false, func(string, ...any) {}
+		return job.Control(ctx, &own, stage)
+	}, job)
+	if err == nil || ctx.Err() != nil {
+		return cmp.Or(context.Cause(ctx), outcome)
+	}
+	return fmt.Errorf("a program that is known to be right also fails on this machine: %s", causeOf(err))
+}
+
+// causeOf prefers the output of a failure to its explanation, which is addressed to a student.
+func causeOf(err error) string {
+	if f, ok := errors.AsType[*Failure](err); ok && len(f.Output) > 0 {
+		return strings.Join(f.Output[:min(len(f.Output), 5)], " ")
+	}
+	return err.Error()
+}
+
+// runProgram returns a control that builds and runs the program with these files.
+func runProgram(files map[string]string) Control {
+	return func(ctx context.Context, job *Job, stage Stage) error {
+		for name, text := range files {
+			if err := os.WriteFile(filepath.Join(job.Dir, name), []byte(text), 0o600); err != nil {
+				return err
+			}
+		}
+		if err := Build(ctx, job); err != nil {
+			return err
+		}
+		p, err := process.Start(job.Cmd())
+		if err != nil {
+			return err
+		}
+		if p.Wait(ctx); !p.State().Success() {
+			return &Failure{Explanation: p.State().String(), Output: p.Output(100)}
+		}
+		return writeData(ctx, job, stage)
+	}
+}
+
+// writeData is a control that writes more data than a correct solution writes at a time.
+func writeData(_ context.Context, job *Job, _ Stage) error {
+	return os.WriteFile(filepath.Join(job.Scratch, "data"), make([]byte, 4<<20), 0o600)
+}
+
+// These programs use the same libraries as the skeletons. The skeletons themselves cannot serve as
+// controls, because students edit them.
+var (
+	goProgram     = map[string]string{"main.go": goMain}
+	raftProgram   = map[string]string{"main.go": goMain, "store.go": raftStore}
+	pythonProgram = map[string]string{"main.py": "import libraries", "libraries.py": pythonLibraries}
+)
+
+const goMain = `package main
+
+import (
+	"log"
+	"net/http"
+	"net/http/httptest"
+)
+
+func main() {
+	if _, err := http.Get(httptest.NewServer(http.NotFoundHandler()).URL); err != nil {
+		log.Fatal(err)
+	}
+}
+`
+
+const raftStore = `package main
+
+import (
+	"log"
+
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+)
+
+func init() {
+	if _, err := raftboltdb.NewBoltStore("raft.db"); err != nil {
+		log.Fatal("open raft.db: ", err)
+	}
+}
+`
+
+const pythonLibraries = `import sys
+
+if sys.version_info < (3, 9):
+    sys.exit("python3 is version %d.%d, but the exercises need 3.9 or later" % sys.version_info[:2])
+
+import dataclasses, http.client, http.server, json, secrets, tempfile, threading
+`
