@@ -93,7 +93,7 @@ exercise: build ## list the exercises, or check yours (N=1 IN=python HINT=1)
 	@bin/leasehold exercise $(if $(IN),--in '$(IN)') $(if $(STAGE),--stage '$(STAGE)') $(if $(SEED),--seed '$(SEED)') $(if $(filter-out 0,$(HINT)),--hint) $(ARGS) $(N)
 
 # NAME must be on the command line, because WSL sets it to the name of the machine.
-submission: ## pack your results and solutions to hand them in (NAME=alice)
+submission: ## pack your results and solutions to hand them in (NAME=s123)
 	@scripts/submission.sh $(if $(filter command,$(origin NAME)),"$$NAME")
 
 bench: build ## benchmark a local cluster of three nodes (90 seconds)

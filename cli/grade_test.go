@@ -131,6 +131,7 @@ func TestGrade_GradesEverySubmissionOfAClass(t *testing.T) {
 		{"wrong", files{"a.json": labWith("no", false)}, "1", ""},
 		{"unattended", files{"a.json": labWith("", false)}, "0", ""},
 		{"repository", files{"data/labs/a.json": right, "data/exercises/a.json": storeResult(6)}, "28", ""},
+		{"packed and extracted", files{"a/_b/labs/a.json": right}, "3", ""},
 		{"zipped", files{"erin/labs/a.json": "\ufeff" + right, "erin/labs/._a.json": "\x00", "__MACOSX/x": ""}, "3", ""},
 	}
 	var dirs []string
@@ -185,6 +186,30 @@ func TestGrade_RunIgnoresSubmittedResults(t *testing.T) {
 	const problems = "exercises/1-fenced-store/go: Your code does not compile. | 1-fenced-store: the submitted result claims 25 points, but the code earns 0"
 	if !slices.Equal(rows[0][totalColumn:firstVerdictColumn], []string{"0", "true", problems, "0"}) || !strings.Contains(stderr, "executes the students' code") {
 		t.Errorf("with --run: got %q and stderr %q, want 0 verified points and a warning", rows[0], stderr)
+	}
+}
+
+func TestGrade_RunShowsTheErrorOfTheMachine(t *testing.T) {
+	breakGoAndPython(t)
+	dir := results(t, "alice", map[string]string{"exercises/1-fenced-store/go/main.go": "package main\nfunc main() {}\n"})
+	rows, _ := gradeAsCSV(t, 1, "--run", dir)
+	if problems := rows[0][problemsColumn]; rows[0][totalColumn-4] != "" || !strings.Contains(problems, "GOCACHE=off") || strings.Contains(problems, "Your code") {
+		t.Errorf("got %q, want no score and the error of the go command", rows[0])
+	}
+}
+
+func TestGrade_NamesAnAnswerThatIsNotUTF8(t *testing.T) {
+	dir := results(t, "alice", map[string]string{
+		"1-two-leaders.txt": "# Answer: die gr\xf6\xdfere Gruppe",
+		"2-unknown.txt":     "# Gr\xfc\xdfe\n# Answer: 多数派 \ufffd",
+	})
+	for flag, code := range map[string]int{"--exercise=5": 1, "--run": 0} { // scripts rely on the exit code of --run
+		rows, stderr := gradeAsCSV(t, code, flag, dir)
+		for _, problems := range []string{rows[0][problemsColumn], stderr} {
+			if !strings.Contains(problems, "two-leaders: the answer is not encoded in UTF-8") || strings.Count(problems, "UTF-8") != 1 {
+				t.Errorf("%s reported %q, want the encoding of the first answer only", flag, problems)
+			}
+		}
 	}
 }
 

@@ -35,7 +35,7 @@ var shellRules = []struct {
 	pattern, advice string
 }{
 	{unquoted, `(?:^|[\s;&|])#.*`, "an interactive zsh has no comments; move the comment into the text"},
-	{unquoted, `[^$]\?|[^$/]\*|[^$]\[[^\s\[]`, "zsh fails if a pattern matches no file; quote the word"},
+	{unquoted, `[^$]\?|(?:^|\s)(?:[^\s*]*[^$/\s*])?\*|[^$]\[[^\s\[]`, "zsh fails if a pattern matches no file; quote the word"},
 	{unquoted, `\s=[^\s=~]|(?:^|\s)\[ [^\]\n]* == `, "zsh replaces =word with the path of a program; quote the word"},
 	{unquoted, `\s\$\{?\w*(?:FLAGS|ARGS|OPTS|OPTIONS)\b`, "zsh does not split a variable into words; write the words out"},
 	{unquoted, `(?:^|[\s;(])(?:status|path)=|\b(?:for|read(?: -r)?) (?:status|path)\b`, "zsh reserves this variable; rename it"},

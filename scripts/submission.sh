@@ -5,7 +5,7 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 
 name=${1:-}
-[[ $name ]] || die "your name is missing; use for example: make submission NAME=alice"
+[[ $name ]] || die "your name is missing; choose a unique name, such as your student number: make submission NAME=s1234567"
 [[ $name != */* && $name != .* ]] || die "invalid name \"$name\": must not contain a slash or begin with a dot"
 need tar
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Answer is a student's written answer, with the verdict of its stage.
@@ -19,6 +20,8 @@ type Answer struct {
 	Text string `json:"answer"`
 	// Problem says what is wrong with the stage's file.
 	Problem string `json:"problem,omitempty"`
+	// IsGarbled reports whether the answer is not UTF-8. Problem then says so.
+	IsGarbled bool `json:"-"`
 }
 
 // The stages of all reviews share the machine. A stage is waiting for a slot, running beside other stages
@@ -81,6 +84,9 @@ func (e Exercise) answer(dir, stage string, r Result) Answer {
 	text, err := e.Answer(dir, stage)
 	if err != nil {
 		a.Problem = err.Error()
+	}
+	if a.IsGarbled = !utf8.ValidString(text); a.IsGarbled {
+		a.Problem = strings.TrimSuffix("the answer is not encoded in UTF-8, so read it in the student's file; "+a.Problem, "; ")
 	}
 	a.Text = strings.TrimSpace(strings.Map(func(r rune) rune {
 		if r != '\n' && !unicode.IsPrint(r) {

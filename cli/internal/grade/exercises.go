@@ -21,7 +21,7 @@ const maxLanguages = 4
 type Exercise struct {
 	exercise.Result
 	Submitted bool `json:"submitted"`
-	// Points is [exercise.NoScore] if every check of the exercise was inconclusive.
+	// Points is [exercise.NoScore] if a check of the exercise was inconclusive, and no other check earned points.
 	Points exercise.Score `json:"points"`
 
 	doubts []string // the reasons of the inconclusive checks
@@ -38,7 +38,9 @@ func (e *Exercise) keepBest(source string, r exercise.Result) {
 		r.Passed, points = exercise.NoScore, exercise.NoScore
 		e.doubts = append(e.doubts, fmt.Sprintf("%s: the check was inconclusive and must be repeated: %s", source, r.Reason))
 	}
-	if !e.Submitted || points > e.Points {
+	// A submission includes the skeleton in each language, whose 0 points say nothing about the student's work.
+	isBetter := max(points, 0) > max(e.Points, 0) || points == exercise.NoScore && e.Points == 0
+	if !e.Submitted || isBetter {
 		e.Result, e.Submitted, e.Points = r, true, points
 	}
 }
@@ -119,6 +121,8 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 		}
 		if g.Only != "" { // scripts that grade a whole course rely on its exit code
 			s.reportAnswers(s.Exercises[i].Answers)
+		} else {
+			s.warnOfGarbledAnswers(s.Exercises[i].Answers)
 		}
 	}
 }
@@ -134,6 +138,14 @@ func (s *Student) reportAnswers(answers []exercise.Answer) {
 	for _, a := range answers {
 		if a.Problem != "" || a.Text == "" {
 			s.problem(fmt.Errorf("%s: %s", a.Stage, cmp.Or(a.Problem, "the answer is missing")))
+		}
+	}
+}
+
+func (s *Student) warnOfGarbledAnswers(answers []exercise.Answer) {
+	for _, a := range answers {
+		if a.IsGarbled {
+			s.Warnings = append(s.Warnings, a.Stage+": "+a.Problem)
 		}
 	}
 }

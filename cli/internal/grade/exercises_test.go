@@ -14,6 +14,8 @@ func TestGrade_GivesNoScoreForAnInconclusiveCheck(t *testing.T) {
 	results := map[string]exercise.Result{
 		"inconclusive": {Verdict: exercise.NoVerdict, Reason: "the machine stalled", Passed: exercise.NoScore, Stages: 5},
 		"failed":       {Verdict: exercise.Failed, Passed: 4, Stages: 5, FailedStage: "last"},
+		"empty":        {Verdict: exercise.Failed, Stages: 5, FailedStage: "first"},
+		"skeleton":     {Verdict: exercise.Failed, Stages: 5, FailedStage: "first"},
 		"passed":       {Verdict: exercise.Passed, Passed: 5, Stages: 5},
 	}
 	for _, tt := range []struct {
@@ -22,6 +24,7 @@ func TestGrade_GivesNoScoreForAnInconclusiveCheck(t *testing.T) {
 		total, problems int
 	}{
 		{[]string{"inconclusive"}, exercise.NoScore, 0, 1},
+		{[]string{"empty", "inconclusive", "skeleton"}, exercise.NoScore, 0, 1},
 		{[]string{"inconclusive", "failed"}, 20, 20, 1},
 		{[]string{"inconclusive", "passed"}, 25, 25, 0},
 	} {

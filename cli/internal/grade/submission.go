@@ -44,11 +44,24 @@ func openSubmission(dir string, readFile func(string) ([]byte, error)) (submissi
 	if _, err := os.ReadDir(dir); err != nil {
 		return sub, err
 	}
-	// Extracting an archive often adds a directory around the submission.
-	if all := sub.list("."); len(all) == 1 && all[0].IsDir() && !slices.Contains([]string{"labs", "data", "exercises", "examples"}, all[0].Name()) {
-		sub.dir = sub.path(all[0].Name())
+	for name := sub.wrapped(); name != ""; name = sub.wrapped() {
+		sub.dir = sub.path(name)
 	}
 	return sub, nil
+}
+
+// wrapped returns the name of the only entry, if that is a directory but not a part of a submission.
+// Packing and extracting an archive each may add such a directory.
+func (sub submission) wrapped() string {
+	all := sub.list(".")
+	if len(all) == 0 { // a student's name may begin with an underscore
+		all, _ = os.ReadDir(sub.dir)
+		all = slices.DeleteFunc(all, func(e fs.DirEntry) bool { return litter.Is(e.Name()) })
+	}
+	if len(all) == 1 && all[0].IsDir() && !slices.Contains([]string{"labs", "data", "exercises", "examples"}, all[0].Name()) {
+		return all[0].Name()
+	}
+	return ""
 }
 
 func (sub submission) path(name string) string { return filepath.Join(sub.dir, name) }
