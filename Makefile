@@ -65,10 +65,7 @@ status: ## show the nodes of the local cluster, and any partition
 stop: ## stop the local cluster (more: scripts/cluster.sh help)
 	scripts/cluster.sh stop
 
-# Without this check, `make wipe n2` would delete all nodes before it reports the unknown target.
-wipe: UNKNOWN = $(filter-out $(TARGETS) $(NUMBER) timed-%,$(MAKECMDGOALS))
 wipe: stop ## stop the local cluster and delete its data
-	$(if $(UNKNOWN),$(error nothing was deleted, because "$(UNKNOWN)" is not a target; wipe deletes the data of all nodes))
 	scripts/cluster.sh wipe
 
 demo: build ## show the main ideas on three real nodes, step by step
@@ -81,6 +78,14 @@ N ?= $(NUMBER)
 .PHONY: $(NUMBER)
 $(NUMBER):
 	@:
+else
+NODE_VARIABLES := $(filter N=% NODE=%,$(MAKEOVERRIDES))
+endif
+
+# Without this check, `make wipe n2` and `make wipe N=2` would delete all nodes.
+UNKNOWN := $(strip $(filter-out $(TARGETS) $(NUMBER) timed-%,$(MAKECMDGOALS)) $(NODE_VARIABLES))
+ifneq ($(and $(filter wipe,$(MAKECMDGOALS)),$(UNKNOWN)),)
+$(error nothing was deleted, because wipe always deletes all nodes and does not understand "$(UNKNOWN)")
 endif
 
 lab: build ## list the labs, or run one of them (N=3)

@@ -86,6 +86,13 @@ func TestExercise_FailsCodeThatCrashesAtItsStart(t *testing.T) {
 	run(t, "", "exercise", "3", results(t, "go", map[string]string{"main.go": crash})).expect(t, 1, "panic: oops", "")
 }
 
+func TestExercise_RelativeTemporaryDirectory_FailsCodeThatDoesNotCompile(t *testing.T) {
+	dir := results(t, "go", map[string]string{"main.go": "not Go"})
+	t.Chdir(results(t, "repository", map[string]string{"go.mod": "module m\n", exercise.WorkDir + "/README.md": ""}))
+	t.Setenv("TMPDIR", "examples")
+	run(t, "", "exercise", "1", dir).expect(t, 1, "does not compile", "")
+}
+
 // breakGoAndPython makes both languages fail for any program.
 func breakGoAndPython(t *testing.T) {
 	t.Helper()

@@ -132,6 +132,7 @@ func TestGrade_GradesEverySubmissionOfAClass(t *testing.T) {
 		{"unattended", files{"a.json": labWith("", false)}, "0", ""},
 		{"repository", files{"data/labs/a.json": right, "data/exercises/a.json": storeResult(6)}, "28", ""},
 		{"packed and extracted", files{"a/_b/labs/a.json": right}, "3", ""},
+		{"named labs", files{"labs/labs/a.json": right}, "3", ""},
 		{"zipped", files{"erin/labs/a.json": "\ufeff" + right, "erin/labs/._a.json": "\x00", "__MACOSX/x": ""}, "3", ""},
 	}
 	var dirs []string

@@ -66,7 +66,7 @@ func TestGradingCommands_GiveEachArchiveItsOwnRow(t *testing.T) {
 }
 
 func TestPreparation_DownloadsEveryModuleThatALabBuilds(t *testing.T) {
-	builds := shell{}.run(t, "grep", "-rhE", "(go|build_with .*) -C ", "labs")
+	builds := shell{}.run(t, "grep", "-rhE", "(go|build) -C ", "labs")
 	builds.expect(t, 0)
 	for _, flag := range append(regexp.MustCompile(`-C \w+ `).FindAllString(builds.text, -1), "") {
 		if command := "\ngo " + flag + "mod download\n"; !strings.Contains(instructorsPage(t), command) {

@@ -49,7 +49,7 @@ leader_is_gone() { [[ $(status_of "$leader" role) != leader ]]; }
 if ! protected; then
   chapter "A program that seems to work"
   say "We build leasehold with a bug that is no secret: only the first leader of a cluster expires leases."
-  build_mutant M15 "$mutant"
+  build run ./torture/mutants/build M15 "$mutant"
   export LEASEHOLD=$mutant
   lab_cluster 3
   # The mutant recognizes the first leader by its term, which a split vote would increase.
@@ -147,7 +147,7 @@ seed=$((10#$seed))
 
 chapter "A secret bug"
 say "We build a version of leasehold with one hidden bug, and call it mutant. The number selects the bug."
-build_mutant "$seed" "$mutant"
+build run ./torture/mutants/build "$seed" "$mutant"
 secret=$(base64 -d <"$mutant.answer") # the mutant's ID, its property and its name, then an explanation
 choose_suspects "${secret%% *}"
 say "" "The program has one of these bugs:"

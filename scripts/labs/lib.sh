@@ -44,7 +44,6 @@ labs_running=$repo/data/labs/running
 lab_script=$(readlink -f "$0")
 yes='' json='' web_ui_explained='' protection=1 verdict=failed conclusion='' guesses=() evidences=()
 original_binary=$binary # without a deliberate bug
-control=start_new_cluster # see machine_works
 lab_mode='' # manual.sh sets it to --manual, in which a new cluster has no leader
 workers=()  # the names of the background processes, indexed by process ID
 
@@ -151,21 +150,17 @@ close_lab() {
   end_by "$code"
 }
 
-# machine_works: runs $control, which builds or starts a program that is known to be right. If that
-# fails too, the lab's failure is the machine's, and this function prints the error and fails.
+# machine_works: replaces the lab's cluster with a new cluster, which is known to be right. If that does not
+# start, the function prints the error and fails. The old files remain, so that a full disk stays full.
 machine_works() {
   local error
-  error=$("$control" 2>&1 3>&- </dev/null) && return 0 # in a trap, a bare return has the code of the lab
-  say "" "INCONCLUSIVE: a program that is known to be right also fails on this machine, so no result is saved:" >&2
-  printf '%s\n' "$error" >&2
-  return 1
-}
-
-# start_new_cluster: replaces the lab's cluster. The old files remain, so that a full disk stays full.
-start_new_cluster() {
-  scripts/cluster.sh stop >/dev/null
-  [[ ! -e $LEASEHOLD_CLUSTER_DIR ]] || mv -- "$LEASEHOLD_CLUSTER_DIR" "$private_dir/failed"
-  LEASEHOLD=$original_binary LEASEHOLD_SERVE_FLAGS='' scripts/cluster.sh start "${cluster_size:-3}" >/dev/null
+  scripts/cluster.sh stop >/dev/null 2>&1
+  mv -- "$LEASEHOLD_CLUSTER_DIR" "$private_dir/failed" 2>/dev/null
+  if ! error=$(LEASEHOLD=$original_binary LEASEHOLD_SERVE_FLAGS='' scripts/cluster.sh start "${cluster_size:-3}" 2>&1 >/dev/null 3>&-); then
+    say "" "INCONCLUSIVE: a new cluster does not start on this machine, so no result is saved." >&2
+    printf '%s\n' "$error" >&2
+    return 1
+  fi
 }
 
 # result_file EXTENSION: prints the path of a file that this run leaves for the student.
@@ -261,23 +256,20 @@ address_of() { echo "127.0.0.1:$((LEASEHOLD_BASE_PORT + ${1#n}))"; }
 # change at any time.
 find_leader() { leader=$(wait_for_leader 20) || not_as_expected "the cluster" "a leader" "none"; }
 
-# build_with CONTROL ARGUMENT...: shows and runs a go command. If it fails, the function CONTROL decides
-# whether the machine is at fault.
-build_with() {
+# build ARGUMENT...: shows and runs a go command. The programs of the labs are known to be right, so the lab
+# cannot run if the command fails. $if_edited may name a function that first looks for a student's mistake.
+build() {
   command -v go >/dev/null || { echo "$lab: this lab builds programs with Go; install it (see go.mod for the version)" >&2 && exit 3; }
-  control=$1
-  must go "${@:2}"
-  control=start_new_cluster
+  run go "$@"
+  ((code != 0)) || return 0
+  "${if_edited:-true}"
+  say "" "INCONCLUSIVE: the programs of this lab could not be built, so no result is saved. The error is above." >&2
+  exit 3
 }
-
-run_without_bug() { go run -trimpath -buildvcs=false . version; }
-
-# build_mutant WHICH FILE: builds a mutant by its ID, or a secret mutant if WHICH is a number.
-build_mutant() { build_with run_without_bug run ./torture/mutants/build "$1" "$2"; }
 
 # use_mutant M2: builds leasehold with that deliberate bug, and uses it for the rest of the lab.
 use_mutant() {
-  build_mutant "$1" "$private_dir/$1"
+  build run ./torture/mutants/build "$1" "$private_dir/$1"
   export LEASEHOLD=$private_dir/$1
   binary=$LEASEHOLD
 }

@@ -50,7 +50,7 @@ func Build(ctx context.Context, job *Job) error {
 		}
 		// -B leaves no __pycache__ in the student's directory, and -u shows output before a crash.
 		job.Command = []string{python, "-B", "-u", filepath.Join(job.Dir, "main.py")}
-		job.Control = runProgram(pythonProgram)
+		job.Control = runProgram(pythonProgram, job.Dir)
 		return nil
 	}
 	return &Failure{Explanation: "There is no program in " + job.Dir + ". The directory must contain Go files, main.py, or an executable file named run."}
@@ -102,7 +102,7 @@ func buildGo(ctx context.Context, job *Job, sources []string) error {
 		}
 	}
 	job.Command = []string{filepath.Join(job.Scratch, "solution")}
-	job.Control = runProgram(control)
+	job.Control = runProgram(control, job.Dir)
 	return Compile(ctx, job, append([]string{"build", "-trimpath", "-buildvcs=false", "-o", job.Command[0]}, sources...)...)
 }
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"leasehold/cli/internal/story"
 	"leasehold/internal/process"
 )
 
@@ -18,7 +19,7 @@ import (
 type Control func(context.Context, *Job, Stage) error
 
 // confirm returns the outcome of a step, unless the machine may have caused it and the control fails too.
-// The solution's files are still in job.Scratch, so a disk that was too full for them is still full.
+// The solution's data is still in job.Scratch, so a disk that was too full for that data is still full.
 func confirm(ctx context.Context, job *Job, stage Stage, outcome error) error {
 	failure, failed := errors.AsType[*Failure](outcome)
 	_, inconclusive := errors.AsType[Inconclusive](outcome)
@@ -26,20 +27,31 @@ func confirm(ctx context.Context, job *Job, stage Stage, outcome error) error {
 	if !isInDoubt || job.Control == nil {
 		return outcome
 	}
-	err := runWithin(ctx, prepareLimit, func(ctx context.Context, job *Job) error {
-		dir, err := os.MkdirTemp(job.Scratch, "control")
-		if err != nil {
-			return err
-		}
-		own := *job
-		own.Dir, own.Scratch = dir, dir
-		own.IsDefault, own.Notef = false, func(string, ...any) {}
-		return job.Control(ctx, &own, stage)
-	}, job)
+	err := runWithin(ctx, prepareLimit, stage.runControl, job)
 	if err == nil || ctx.Err() != nil {
 		return cmp.Or(context.Cause(ctx), outcome)
 	}
+	if failed && len(failure.Output) > 0 {
+		job.Notef("This machine may have caused the following output:")
+		for _, line := range failure.Output {
+			job.Notef("  %s", story.OneLine(line))
+		}
+	}
 	return fmt.Errorf("a program that is known to be right also fails on this machine: %s", causeOf(err))
+}
+
+func (s Stage) runControl(ctx context.Context, job *Job) error {
+	if len(job.Command) > 0 && filepath.Dir(job.Command[0]) == job.Scratch {
+		_ = os.Remove(job.Command[0]) // makes room for the control's binary; a failed build has left none
+	}
+	dir, err := os.MkdirTemp(job.Scratch, "control")
+	if err != nil {
+		return err
+	}
+	own := *job
+	own.Dir, own.Scratch = dir, dir
+	own.IsDefault, own.Notef = false, func(string, ...any) {}
+	return job.Control(ctx, &own, s)
 }
 
 // causeOf prefers the output of a failure to its explanation, which is addressed to a student.
@@ -50,8 +62,9 @@ func causeOf(err error) string {
 	return err.Error()
 }
 
-// runProgram returns a control that builds and runs the program with these files.
-func runProgram(files map[string]string) Control {
+// runProgram returns a control that builds and runs the program with these files. The program runs in
+// the solution's directory, because tools such as pyenv choose the interpreter by the working directory.
+func runProgram(files map[string]string, workDir string) Control {
 	return func(ctx context.Context, job *Job, stage Stage) error {
 		for name, text := range files {
 			if err := os.WriteFile(filepath.Join(job.Dir, name), []byte(text), 0o600); err != nil {
@@ -61,7 +74,9 @@ func runProgram(files map[string]string) Control {
 		if err := Build(ctx, job); err != nil {
 			return err
 		}
-		p, err := process.Start(job.Cmd())
+		cmd := job.Cmd(job.Scratch)
+		cmd.Dir = workDir
+		p, err := process.Start(cmd)
 		if err != nil {
 			return err
 		}
@@ -104,12 +119,13 @@ const raftStore = `package main
 
 import (
 	"log"
+	"os"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
 func init() {
-	if _, err := raftboltdb.NewBoltStore("raft.db"); err != nil {
+	if _, err := raftboltdb.NewBoltStore(os.Args[1] + "/raft.db"); err != nil {
 		log.Fatal("open raft.db: ", err)
 	}
 }

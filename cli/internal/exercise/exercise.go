@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"leasehold/internal/machine"
@@ -149,7 +150,11 @@ func (e Exercise) runStages(ctx context.Context, job *Job, report func(Stage, Ve
 	if !process.Supported {
 		return "", errors.New("the exercises need a Unix system, such as Linux, macOS or WSL")
 	}
-	if job.Scratch, err = os.MkdirTemp("", "leasehold-exercise-"); err != nil {
+	temporary, err := filepath.Abs(os.TempDir())
+	if err != nil {
+		return "", err
+	}
+	if job.Scratch, err = os.MkdirTemp(temporary, "leasehold-exercise-"); err != nil {
 		return "", err
 	}
 	defer os.RemoveAll(job.Scratch)

@@ -21,7 +21,8 @@ const maxLanguages = 4
 type Exercise struct {
 	exercise.Result
 	Submitted bool `json:"submitted"`
-	// Points is [exercise.NoScore] if a check of the exercise was inconclusive, and no other check earned points.
+	// Points is [exercise.NoScore] if every check of the exercise was inconclusive. If the code has been
+	// checked again, one such check suffices, unless another check has earned points.
 	Points exercise.Score `json:"points"`
 
 	doubts []string // the reasons of the inconclusive checks
@@ -38,9 +39,7 @@ func (e *Exercise) keepBest(source string, r exercise.Result) {
 		r.Passed, points = exercise.NoScore, exercise.NoScore
 		e.doubts = append(e.doubts, fmt.Sprintf("%s: the check was inconclusive and must be repeated: %s", source, r.Reason))
 	}
-	// A submission includes the skeleton in each language, whose 0 points say nothing about the student's work.
-	isBetter := max(points, 0) > max(e.Points, 0) || points == exercise.NoScore && e.Points == 0
-	if !e.Submitted || isBetter {
+	if !e.Submitted || points > e.Points {
 		e.Result, e.Submitted, e.Points = r, true, points
 	}
 }
@@ -99,12 +98,16 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 			s.problem(fmt.Errorf("%s: only the first %d of %d directories were checked", e.Name, maxLanguages, len(dirs)))
 			dirs = dirs[:maxLanguages]
 		}
+		var inconclusive *exercise.Result
 		for _, dir := range dirs {
 			if err := sub.checkLinks(dir); err != nil && e.Answer != nil { // code can read any file anyway
 				s.problem(fmt.Errorf("%s was not checked: %w", dir, err))
 				continue
 			}
 			r := g.Check(s.Name, e, sub.path(dir))
+			if r.Verdict == exercise.NoVerdict {
+				inconclusive = &r
+			}
 			for _, name := range r.Copies {
 				s.Copies = append(s.Copies, filepath.Join(dir, name))
 			}
@@ -115,6 +118,10 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 			if s.Exercises[i].keepBest(dir, r); r.Verdict == exercise.Passed {
 				break
 			}
+		}
+		// A submission includes the skeleton in each language, whose 0 points say nothing about the student's work.
+		if inconclusive != nil && s.Exercises[i].Points == 0 {
+			s.Exercises[i].Result, s.Exercises[i].Points = *inconclusive, exercise.NoScore
 		}
 		if points := s.Exercises[i].Points; points < claimed && len(s.Exercises[i].doubts) == 0 {
 			s.problem(fmt.Errorf("%s: the submitted result claims %d points, but the code earns %d", e.Name, claimed, points))

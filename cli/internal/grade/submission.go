@@ -53,11 +53,13 @@ func openSubmission(dir string, readFile func(string) ([]byte, error)) (submissi
 // wrapped returns the name of the only entry, if that is a directory but not a part of a submission.
 // Packing and extracting an archive each may add such a directory.
 func (sub submission) wrapped() string {
-	all := sub.list(".")
-	if len(all) == 0 { // a student's name may begin with an underscore
-		all, _ = os.ReadDir(sub.dir)
-		all = slices.DeleteFunc(all, func(e fs.DirEntry) bool { return litter.Is(e.Name()) })
+	// The archive of `make submission` is recognized by its content, because a student may choose any name.
+	if all, _ := os.ReadDir(sub.dir); len(all) == 1 && all[0].IsDir() {
+		if _, err := os.Stat(filepath.Join(sub.dir, all[0].Name(), "labs")); err == nil {
+			return all[0].Name()
+		}
 	}
+	all := sub.list(".")
 	if len(all) == 1 && all[0].IsDir() && !slices.Contains([]string{"labs", "data", "exercises", "examples"}, all[0].Name()) {
 		return all[0].Name()
 	}

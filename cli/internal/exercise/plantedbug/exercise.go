@@ -17,6 +17,9 @@ package plantedbug
 
 import (
 	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -96,9 +99,23 @@ func prepare(ctx context.Context, job *exercise.Job) error {
 	return compileSimulation(ctx, job)
 }
 
-// control repeats the build and the stage with the repository's own sources, which have no bug.
+// control repeats the build and the stage with a copy of the repository's sources, which have no bug.
 func control(ctx context.Context, job *exercise.Job, stage exercise.Stage) error {
-	job.Dir = job.Root
+	names, _, err := sourcesOf(job.Root, editable)
+	if err != nil {
+		return err
+	}
+	files := make(map[string][]byte)
+	for _, name := range names {
+		if files[name], err = os.ReadFile(filepath.Join(job.Root, name)); err != nil {
+			return err
+		}
+		// Like a student's edit, a new comment makes the go command compile the file and write to its cache.
+		files[name] = fmt.Appendf(files[name], "\n// %s\n", rand.Text())
+	}
+	if err := writeFiles(job.Dir, files); err != nil {
+		return err
+	}
 	if err := writeOverlay(job); err != nil {
 		return err
 	}
