@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"leasehold/cli/internal/exercise"
 	"leasehold/internal/litter"
@@ -145,6 +146,28 @@ func freshCopy(root string, seed uint64) (map[string][]byte, error) {
 		files[e.file] = edited
 	}
 	return files, nil
+}
+
+// copyAsEdited copies the editable packages, as if a student had saved every file a minute ago. The go command
+// must then write to its cache, which it skips for files that it has seen or that are only seconds old.
+func copyAsEdited(root, dir string) error {
+	names, _, err := sourcesOf(root, editable)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		text, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
+			return err
+		}
+		if err := writeFiles(dir, map[string][]byte{name: text}); err != nil {
+			return err
+		}
+		if err := os.Chtimes(filepath.Join(dir, name), time.Time{}, time.Now().Add(-time.Minute)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func writeFiles(dir string, files map[string][]byte) error {

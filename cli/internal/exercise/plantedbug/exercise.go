@@ -17,9 +17,6 @@ package plantedbug
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -101,19 +98,7 @@ func prepare(ctx context.Context, job *exercise.Job) error {
 
 // control repeats the build and the stage with a copy of the repository's sources, which have no bug.
 func control(ctx context.Context, job *exercise.Job, stage exercise.Stage) error {
-	names, _, err := sourcesOf(job.Root, editable)
-	if err != nil {
-		return err
-	}
-	files := make(map[string][]byte)
-	for _, name := range names {
-		if files[name], err = os.ReadFile(filepath.Join(job.Root, name)); err != nil {
-			return err
-		}
-		// Like a student's edit, a new comment makes the go command compile the file and write to its cache.
-		files[name] = fmt.Appendf(files[name], "\n// %s\n", rand.Text())
-	}
-	if err := writeFiles(job.Dir, files); err != nil {
+	if err := copyAsEdited(job.Root, job.Dir); err != nil {
 		return err
 	}
 	if err := writeOverlay(job); err != nil {
