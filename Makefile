@@ -78,14 +78,16 @@ N ?= $(NUMBER)
 .PHONY: $(NUMBER)
 $(NUMBER):
 	@:
-else
-NODE_VARIABLES := $(filter N=% NODE=%,$(MAKEOVERRIDES))
 endif
 
-# Without this check, `make wipe n2` and `make wipe N=2` would delete all nodes.
-UNKNOWN := $(strip $(filter-out $(TARGETS) $(NUMBER) timed-%,$(MAKECMDGOALS)) $(NODE_VARIABLES))
-ifneq ($(and $(filter wipe,$(MAKECMDGOALS)),$(UNKNOWN)),)
-$(error nothing was deleted, because wipe always deletes all nodes and does not understand "$(UNKNOWN)")
+# Without this check, `make wipe n2`, `make wipe N=2` and `make wipe help` would delete all nodes. Other
+# variables are allowed, because they may be meant for the environment, or come from a calling Makefile.
+UNKNOWN := $(filter-out $(TARGETS) $(NUMBER) timed-%,$(MAKECMDGOALS)) $(filter help,$(MAKECMDGOALS))
+ifeq ($(filter-out stop wipe,$(MAKECMDGOALS)),)
+UNKNOWN += $(filter N=% NODE=% ARGS=% %=n1 %=n2 %=n3 %=n4 %=n5,$(MAKEOVERRIDES))
+endif
+ifneq ($(and $(filter wipe,$(MAKECMDGOALS)),$(strip $(UNKNOWN))),)
+$(error nothing was deleted, because wipe always deletes all nodes and does not understand "$(strip $(UNKNOWN))")
 endif
 
 lab: build ## list the labs, or run one of them (N=3)

@@ -20,9 +20,9 @@ func TestLabReset_DeletesNothingIfItHasAnArgument(t *testing.T) {
 func TestMakeWipe_DeletesNothingIfItHasAnUnknownWord(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start", "--manual").expect(t, 0)
-	for _, word := range []string{"n2", "2", "N=2", "NODE=n2"} {
+	for _, word := range []string{"n2", "2", "help", "N=2", "NODES=n2", "ARGS=--help"} {
 		c.make(t, "wipe", word).expect(t, 2, "nothing was deleted", `"`+word+`"`)
 	}
 	c.run(t, "test", "-e", filepath.Join(c.folder, "n1")).expect(t, 0)
-	c.make(t, "stop", "wipe", "help", "NODES=3").expect(t, 0, "deleted the cluster")
+	c.make(t, "stop", "wipe", "NODES=3").expect(t, 0, "deleted the cluster")
 }

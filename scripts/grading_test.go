@@ -63,6 +63,10 @@ func TestGradingCommands_GiveEachArchiveItsOwnRow(t *testing.T) {
 	if !maps.Equal(files, want) || len(grades.Students) != len(want) {
 		t.Errorf("got the rows %v, want %v", grades.Students, want)
 	}
+
+	teacher.run(t, "bash", "-c", `file=Downloads/kim.tar.gz; head -c $(($(wc -c <$file) - 9)) $file >Downloads/cut.tar.gz`).expect(t, 0)
+	teacher.run(t, "bash", "-c", recipe)
+	teacher.run(t, "bash", "-c", `"$LEASEHOLD" grade data/class/cut*`).expect(t, 1, "contains no lab results")
 }
 
 func TestPreparation_DownloadsEveryModuleThatALabBuilds(t *testing.T) {

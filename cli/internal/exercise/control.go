@@ -57,7 +57,8 @@ func (s Stage) runControl(ctx context.Context, job *Job) error {
 // causeOf prefers the output of a failure to its explanation, which is addressed to a student.
 func causeOf(err error) string {
 	if f, ok := errors.AsType[*Failure](err); ok && len(f.Output) > 0 {
-		return strings.Join(f.Output[:min(len(f.Output), 5)], " ")
+		text := strings.Join(f.Output[:min(len(f.Output), 5)], " ")
+		return strings.Join(strings.Fields(text), " ")
 	}
 	return err.Error()
 }

@@ -113,7 +113,7 @@ func control(ctx context.Context, job *exercise.Job, stage exercise.Stage) error
 func compileSimulation(ctx context.Context, job *exercise.Job) error {
 	job.Notef("Compiling the simulation. The first time, this takes a few minutes.")
 	if err := replay.AddToOverlay(ctx, job.Root, overlayFile(job)); err != nil && ctx.Err() == nil {
-		job.Notef("The check works, but %v.", err)
+		job.Notef("Warning: %v.", err)
 	}
 	job.Command = []string{filepath.Join(job.Scratch, "sim.test")}
 	return compileTests(ctx, job, "torture/sim", job.Command[0])
