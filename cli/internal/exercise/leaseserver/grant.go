@@ -91,6 +91,11 @@ func requestsBehindRelease(t *trial) {
 	t.delayEntries()
 	releasing, acquiring := t.enqueue(n1, release(old)), t.enqueue(n1, acquire("bob", "jobs", long))
 	renewing, releasingAgain := t.enqueue(n1, renew(old)), t.enqueue(n1, release(old))
+	// A solution may commit a barrier before it checks the token. Both releases then pass that check
+	// only if their later entries wait for each other.
+	last := t.stats(n1).LastIndex
+	t.network.hold(func(m message) bool { return entries(m) && m.lastEntry > last })
+	t.within(time.Second/2, func() bool { return len(releasingAgain) > 0 || t.stats(n1).LastIndex >= last+2 })
 	t.deliverEntries()
 	first, bob, renewed, second := t.receive(releasing), t.receive(acquiring), t.receive(renewing), t.receive(releasingAgain)
 	const hint = "Your server probably checks the token before it proposes the command. Make the decision inside Apply."
