@@ -134,8 +134,9 @@ func init() {
 
 const pythonLibraries = `import sys
 
-if sys.version_info < (3, 9):
-    sys.exit("python3 is version %d.%d, but the exercises need 3.9 or later" % sys.version_info[:2])
-
-import dataclasses, http.client, http.server, json, secrets, tempfile, threading
+try:
+    import dataclasses, http.client, http.server, json, secrets, tempfile, threading
+    from typing import Literal
+except ImportError as error:
+    sys.exit(f"python3 is version {sys.version.split()[0]}: {error}; install a complete Python 3.9 or later")
 `
