@@ -19,6 +19,11 @@ import (
 // The reordering uses the command's flag definitions, because only they say whether the word after
 // a flag is its value. A word after "--" is never a flag.
 //
+// The library gives a flag to the command that it follows, and a subcommand does not see the flags of
+// its parent. Each flag therefore moves behind the subcommand that has it:
+//
+//	members --server A remove n3   →   members remove --server A -- n3
+//
 // The library's help command knows neither subcommands nor a command that prints its own help. A
 // request for help therefore always goes to the command itself:
 //
@@ -49,7 +54,11 @@ func interspersed(app *urfave.App, args []string) ([]string, error) {
 		return []string{app.Name}, nil
 	}
 	if args[len(args)-1] == completionFlag {
-		return args, nil // the library completes the words before the cursor
+		// The library completes the words before the cursor, but runs the command if they include "--".
+		if i := slices.Index(args, "--"); i >= 0 {
+			return append(slices.Clone(args[:i]), completionFlag), nil
+		}
+		return args, nil
 	}
 	// Global flags take no values, so the first word without a dash is the command.
 	commands, at := app.Commands, 0
@@ -78,19 +87,57 @@ func interspersed(app *urfave.App, args []string) ([]string, error) {
 	if command == nil || command.SkipFlagParsing {
 		return args, nil
 	}
-	flags, rest, err := split(command, strings.Join(path, " "), args[at+1:])
+	words, err := reorder(command, strings.Join(path, " "), args[at+1:])
 	if err != nil {
 		return nil, err
 	}
-	ordered := append(slices.Clone(args[:at+1]), flags...)
-	if len(rest) > 0 {
-		ordered = append(append(ordered, "--"), rest...)
-	}
-	return ordered, nil
+	return slices.Concat(args[:at+1], words), nil
 }
 
-// split separates a command's flags and their values from its arguments. path is the full name of
-// the command, such as "register put".
+// reorder returns the words that follow a command in the order that the library needs. path is the full
+// name of the command, such as "register put".
+func reorder(command *urfave.Command, path string, words []string) (ordered []string, err error) {
+	flags, rest, err := split(command, path, words)
+	if err != nil {
+		return nil, err
+	}
+	separator := []string{"--"}
+	for len(rest) > 0 && command.Command(rest[0]) != nil {
+		name := rest[0]
+		if slices.Contains(words[:slices.Index(words, name)], "--") {
+			separator = nil // as in "members -- remove --json n3", whose subcommand parses its own flags
+		}
+		var kept []string
+		kept, flags = handDown(command, command.Command(name), flags)
+		ordered = slices.Concat(ordered, kept, []string{name})
+		command, rest = command.Command(name), rest[1:]
+	}
+	if len(rest) == 0 {
+		separator = nil
+	}
+	return slices.Concat(ordered, flags, separator, rest), nil
+}
+
+// handDown divides the flags that split has returned. The parent keeps those that its subcommand lacks.
+func handDown(parent, sub *urfave.Command, flags []string) (kept, handed []string) {
+	for len(flags) > 0 {
+		name, _, hasValue := strings.Cut(flags[0], "=")
+		length := 1
+		if !hasValue && takesValue(findFlag(parent, name)) {
+			length = 2
+		}
+		if findFlag(sub, name) == nil {
+			kept = append(kept, flags[:length]...)
+		} else {
+			handed = append(handed, flags[:length]...)
+		}
+		flags = flags[length:]
+	}
+	return kept, handed
+}
+
+// split separates a command's flags and their values from its arguments, which may begin with a
+// subcommand.
 func split(command *urfave.Command, path string, words []string) (flags, rest []string, err error) {
 	for len(words) > 0 {
 		word := words[0]
@@ -104,6 +151,8 @@ func split(command *urfave.Command, path string, words []string) (flags, rest []
 			return flags, append(rest, words...), nil
 		case !isFlag(word):
 			rest = append(rest, word)
+		case isHelp(word) && len(rest) > 0 && command.Command(rest[0]) != nil:
+			return []string{"--help"}, rest[:1], nil
 		case isHelp(word):
 			// Drop all other words, because the library would treat an argument as a help topic.
 			return []string{"--help"}, nil, nil
@@ -139,11 +188,17 @@ func isHelp(word string) bool {
 // isHelpCommand reports whether word, in the place of a command, asks for help.
 func isHelpCommand(word string) bool { return word == "help" || word == "h" || isHelp(word) }
 
-// findFlag returns the flag that a word such as "--ttl" names, or nil if the command has no such flag.
+// findFlag returns the flag that a word such as "--ttl" names, or nil if neither the command nor
+// any of its subcommands has such a flag.
 func findFlag(command *urfave.Command, word string) urfave.Flag {
 	name := strings.TrimPrefix(strings.TrimPrefix(word, "-"), "-")
 	for _, flag := range command.Flags {
 		if slices.Contains(flag.Names(), name) {
+			return flag
+		}
+	}
+	for _, sub := range command.Subcommands {
+		if flag := findFlag(sub, word); flag != nil {
 			return flag
 		}
 	}

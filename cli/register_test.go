@@ -105,7 +105,7 @@ func TestRun_RegisterAndRevoke_UsageErrors(t *testing.T) {
 	for _, tt := range []struct{ line, stderr string }{
 		{"register", "leasehold register: a command is missing\nsee leasehold register --help\n"},
 		{"register nosuch", `leasehold register: unknown command "nosuch"`},
-		{"register --json put a v", "leasehold register: flag provided but not defined: --json"},
+		{"register --token 1 get a", "leasehold register: flag provided but not defined: --token"},
 		{"register put", "leasehold register put: expected a NAME and a VALUE, got 0 arguments\nsee leasehold register put --help\n"},
 		{"register put a", "got 1 arguments"},
 		{"register put a b c", "got 3 arguments"},
