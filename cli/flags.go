@@ -184,6 +184,25 @@ func (i *logIndex) String() string {
 	return strconv.FormatUint(*i.given, 10)
 }
 
+// lastList is the value of a flag for a comma-separated list. If the flag is repeated, the last list counts.
+type lastList struct {
+	last  string
+	items []string // of all lists
+}
+
+func (l *lastList) Set(text string) error {
+	l.last, l.items = text, append(l.items, splitList(text)...)
+	return nil
+}
+
+func (l *lastList) String() string { return l.last }
+
+// ignored returns the items that only the earlier lists have.
+func (l *lastList) ignored() []string {
+	counted := splitList(l.last)
+	return slices.DeleteFunc(slices.Clone(l.items), func(item string) bool { return item == "" || slices.Contains(counted, item) })
+}
+
 // The following flags are shared by the commands that acquire a lease.
 
 const noWait = "do not wait"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -63,6 +64,28 @@ func TestServe_EveryFlagIsRead(t *testing.T) {
 	}
 	if err != nil || !reflect.DeepEqual(f, want) {
 		t.Errorf("got %+v, %v; want %+v", f, err, want)
+	}
+}
+
+func TestServe_RepeatedList_WarnsOfTheIgnoredNodes(t *testing.T) {
+	t.Parallel()
+	a, b := unusedAddress(t), unusedAddress(t)
+	for line, want := range map[string]string{
+		"--join " + a + " --join " + b:           "only the last --join counts, so this node ignores " + a + ":",
+		"--join " + a + " --join " + b + "," + a: "",
+		"--max-waiters 1 --max-waiters 2":        "",
+	} {
+		s := startAsync(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), strings.Fields(line)...)
+		s.until(t, "it listens", func() bool { return acceptsConnections(s.address) })
+		s.stop(t)
+		log := s.stderr.String()
+		if got := strings.Count(log, "only the last"); got != min(len(want), 1) || !strings.Contains(log, want) {
+			t.Errorf("serve %s logged %d warnings about repeated flags, want only %q:\n%s", line, got, want, log)
+		}
+	}
+	_, err := parseServe(t, "--id n1 --address h:1 --data d --cluster n1=h:1 --cluster n2=h:2")
+	if want := "only the last --cluster counts, so this node ignores n1=h:1:"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("with one --cluster for each node, the error is %v, want it to contain %q", err, want)
 	}
 }
 

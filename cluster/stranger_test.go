@@ -156,6 +156,36 @@ func TestStart_StrangerAtOneAddress_DoesNotKeepAMemberDown(t *testing.T) {
 	})
 }
 
+func TestStart_JoinLeadsOnlyToAnotherCluster_WarnsOnceAndServes(t *testing.T) {
+	for join, want := range map[string]int{
+		"x:8000 y:8000":  1,
+		"all:8000":       1, // the name leads to n1 itself, too
+		"n2:8000":        0,
+		"x:8000 n2:8000": 0,
+		"off:8000":       0,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			names, lines, isRestart := &nameServer{all: []string{"n1", "x"}}, make(logLines, 10_000), false
+			c := clustertest.New(t, 3, names.options(func(cfg *cluster.Config) {
+				if isRestart {
+					cfg.Join, cfg.Logger = strings.Fields(join), hclog.New(&hclog.LoggerOptions{Output: lines, Level: hclog.Warn})
+				}
+			}))
+			mustAllServe(t, c.Node("n1"), c.Node("n2"), servingStranger(t, c, "x", "x:8000", nil), servingStranger(t, c, "y", "y:8000", nil))
+			c.Stop("n1")
+			isRestart = true
+			mustAllServe(t, c.Start("n1"))
+			log := ""
+			for len(lines) > 0 {
+				log += <-lines
+			}
+			if got := strings.Count(log, "--join is ignored"); got != want {
+				t.Errorf("with --join %s, n1 logged %d warnings about that flag, want %d:\n%s", join, got, want, log)
+			}
+		})
+	}
+}
+
 func TestFormation_MisdirectedProbes_DoNotJoinAnotherCluster(t *testing.T) {
 	for _, join := range [][]string{nil, {"n3:8000"}} {
 		synctest.Test(t, func(t *testing.T) {

@@ -57,6 +57,26 @@ func (m *Manager) checkResponder(address string, h transport.Hello) error {
 	return fmt.Errorf("the node at that address is %s with the address %s", h.ID, h.Address)
 }
 
+// warnOfIgnoredJoin warns a starting member whose --join leads to another cluster instead of its own. The
+// node continues, because the address may be outdated, and its own cluster may need its vote.
+func (m *Manager) warnOfIgnoredJoin(responses []probeResponse) {
+	me := m.node.Identity()
+	var other *probeResponse
+	for _, r := range responses {
+		switch h := r.hello; {
+		case !slices.Contains(m.cfg.Join, r.address):
+		case isOtherCluster(me, h):
+			other = &r
+		case h.ClusterID == me.ClusterID && h.Incarnation != me.Incarnation: // A name may also lead to this node itself.
+			return
+		}
+	}
+	if other != nil {
+		m.node.Log.Warn("--join is ignored, because this node's data belongs to a different cluster; correct --join, or use an empty data directory to join that cluster",
+			"address", other.address, "its_cluster", other.hello.ClusterID, "own_cluster", me.ClusterID)
+	}
+}
+
 // noteListedLife lets a --cluster list use other names than the members advertise. If two of its
 // addresses lead to nodes with the listed IDs that belong together, they count as this cluster.
 func (m *Manager) noteListedLife(responses []probeResponse) {
