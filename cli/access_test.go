@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -21,6 +22,31 @@ func TestClusterID_CommandsUseThatClusterOnly(t *testing.T) {
 	runUntilTimeout(t, node.ServeHTTP, "acquire", "--cluster-id", "other", "--timeout", "300ms", "jobs/a").expect(t, exitUnavailable, "", status.ClusterID)
 	run(t, s.address, "acquire", "--cluster-id", "", "jobs/a").expect(t, exitUsage, "", "leasehold acquire: --cluster-id is empty")
 	run(t, s.address, "acquire", "--cluster-id", status.ClusterID, "jobs/a").expect(t, exitDone, "token       4", "")
+}
+
+func TestDefaultServers_WarnOfAnIgnoredBasePort(t *testing.T) {
+	t.Parallel()
+	withCluster, empty := t.TempDir(), t.TempDir()
+	if err := os.WriteFile(filepath.Join(withCluster, "size"), []byte("3 9100\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ dir, port, first, want string }{
+		{withCluster, "", "127.0.0.1:9101", ""},
+		{withCluster, "9100", "127.0.0.1:9101", ""},
+		{withCluster, "9200", "127.0.0.1:9101", "LEASEHOLD_BASE_PORT=9200 is ignored"},
+		{empty, "9200", "127.0.0.1:9201", ""},
+		{empty, "92OO", "127.0.0.1:8001", `invalid LEASEHOLD_BASE_PORT "92OO"`},
+	} {
+		var stderr output
+		env := map[string]string{"LEASEHOLD_CLUSTER_DIR": c.dir, "LEASEHOLD_BASE_PORT": c.port}
+		p := &program{stderr: &stderr, env: func(name string) string { return env[name] }}
+		first := p.addresses(newAccess())[0]
+		p.addresses(newAccess())
+		warnings := stderr.String()
+		if first != c.first || strings.Count(warnings, "LEASEHOLD_BASE_PORT") != min(len(c.want), 1) || !strings.Contains(warnings, c.want) {
+			t.Errorf("%+v gives the first address %s and the warnings %q", c, first, warnings)
+		}
+	}
 }
 
 func TestEmptyFlags_NodeWarnsOnce(t *testing.T) {
@@ -42,10 +68,11 @@ func TestEmptyFlags_NodeWarnsOnce(t *testing.T) {
 	}
 }
 
-func TestEmptyFlags_ClientWarnsOfWhatTheyChange(t *testing.T) {
+func TestCredentials_ClientWarnsOfFlagsWithoutEffect(t *testing.T) {
 	t.Parallel()
 	s, dir := startSingleNode(t), t.TempDir()
 	issueCertificate(t, dir)
+	ca := filepath.Join(dir, "ca.pem")
 	const withoutTLS = "--ca is empty, so requests and API keys may be sent without TLS"
 	for _, c := range []struct{ line, key, ca, want string }{
 		{line: "list"},
@@ -54,7 +81,10 @@ func TestEmptyFlags_ClientWarnsOfWhatTheyChange(t *testing.T) {
 		{line: "list --ca=", want: withoutTLS},
 		{line: "inspect --ca= --data " + strconv.Quote(s.data), want: withoutTLS},
 		{line: "list --ca= --timeout 1ms --server https://" + s.address, want: "--ca is empty, so all CAs of this system are trusted"},
-		{line: "list --ca= --timeout 1ms", ca: filepath.Join(dir, "ca.pem")},
+		{line: "list --ca= --timeout 1ms", ca: ca},
+		{line: "list --ca " + strconv.Quote(ca) + " --server HTTP://" + s.address, want: "--ca is ignored for HTTP://" + s.address},
+		{line: "list --ca " + strconv.Quote(ca) + " --timeout 1ms"},
+		{line: "list --server http://" + s.address, ca: ca},
 	} {
 		env := map[string]string{serversVariable: s.address, keyVariable: c.key, caVariable: c.ca}
 		var stderr output

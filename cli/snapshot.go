@@ -127,7 +127,7 @@ func (p *program) snapshotSave(c *urfave.Context, f *snapshotSaveFlags) error {
 		if f.stale || c.IsSet("server") {
 			return usagef(c, "--data cannot be combined with --server or --stale, because it contacts no server")
 		}
-		state, err := cluster.BackupOf(f.data)
+		state, err := stateOnDisk(c, f)
 		if err != nil {
 			return err
 		}
@@ -141,6 +141,22 @@ func (p *program) snapshotSave(c *urfave.Context, f *snapshotSaveFlags) error {
 		return fmt.Errorf("%s was not written: %w", path, err)
 	}
 	return p.printBackup(state, f.json)
+}
+
+// stateOnDisk returns the state in --data, provided that it belongs to the cluster in --cluster-id.
+func stateOnDisk(c *urfave.Context, f *snapshotSaveFlags) (*lease.Snapshot, error) {
+	if err := checkClusterID(c); err != nil {
+		return nil, err
+	}
+	state, err := cluster.BackupOf(f.data)
+	if err != nil {
+		return nil, err
+	}
+	// A state without a cluster ID is refused later, as an empty backup.
+	if f.clusterID != "" && state.ClusterID != "" && state.ClusterID != f.clusterID {
+		return nil, fmt.Errorf("no backup was written: the data in %s belongs to cluster %s, but --cluster-id is %q", f.data, state.ClusterID, f.clusterID)
+	}
+	return state, nil
 }
 
 // saveToStdout writes nothing until the whole backup has been checked, because a pipe cannot take

@@ -121,6 +121,24 @@ func TestSnapshot_Save_FromAStoppedNode(t *testing.T) {
 	}
 }
 
+func TestSnapshot_Save_DataOfAnotherCluster_KeepsTheOldBackup(t *testing.T) {
+	t.Parallel()
+	own, other, dir := newUsedDir(t, 1), newUsedDir(t, 1), t.TempDir()
+	file := filepath.Join(dir, "backup")
+	id := save(t, "", file, "--data", own.path).ClusterID
+	save(t, "", file, "--data", own.path, "--cluster-id", id)
+	before := contents(t, dir)
+	for _, to := range []string{file, standardStream} {
+		r := run(t, "", "snapshot", "save", "--data", other.path, "--cluster-id", id, to)
+		r.expect(t, exitError, "", "but --cluster-id is \""+id)
+		if r.stdout != "" {
+			t.Errorf("a refused save to %s printed %q, want nothing", to, r.stdout)
+		}
+	}
+	run(t, "", "snapshot", "save", "--data", other.path, "--cluster-id=", file).expect(t, exitUsage, "", "--cluster-id is empty")
+	before.unchanged(t, dir)
+}
+
 // withEntry returns a copy of a backup to which one more entry, a change of leader, was applied.
 // Tests use it to set the index and the time of a backup.
 func withEntry(t *testing.T, original []byte, e lease.Entry) []byte {

@@ -25,6 +25,8 @@ type Servers struct {
 	Addresses []string
 	Warning   string
 	Err       error
+	// PortWarning says why the addresses do not follow LEASEHOLD_BASE_PORT. It is empty if they do.
+	PortWarning string
 	// Advice says what to do if none of the addresses responds.
 	Advice string
 	// RefusalAdvice says what to do if a node responds but cannot serve. It is empty without a local cluster.
@@ -53,10 +55,16 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 		if c.is(manual) {
 			s.ElectionAdvice = fmt.Sprintf(`in manual mode, only "%s" starts an election; `, c.command("timeout NODE"))
 		}
+		if given := c.Getenv(basePortVariable); given != "" && given != strconv.Itoa(c.basePort) {
+			s.PortWarning = fmt.Sprintf("LEASEHOLD_BASE_PORT=%s is ignored, because the cluster in %q has the base port %d. Unset the variable, or select another cluster with LEASEHOLD_CLUSTER_DIR or --server.",
+				given, c.dir, c.basePort)
+		}
 	} else {
 		s.Advice = fmt.Sprintf(`the default servers were tried; if no cluster is running, start one with "%s"`, c.command("start"))
-		if c.nodes = firstNodes(3); c.readBasePort() != nil {
+		c.nodes = firstNodes(3)
+		if err := c.readBasePort(); err != nil {
 			c.basePort = defaultBasePort
+			s.PortWarning = fmt.Sprintf("%v. This command uses %d instead.", err, c.basePort)
 		}
 	}
 	s.Addresses = c.addresses(c.nodes)
@@ -83,6 +91,9 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 			s.Warning = fmt.Sprintf("%s belongs to the cluster of user %s. %s", address, p.OtherUser, remedy)
 		case found:
 			s.Warning = fmt.Sprintf("%s belongs to the cluster in %q, not to the cluster in %q. %s", address, filepath.Dir(p.data), c.dir, remedy)
+		case c.Getenv(directoryVariable) != "" && p.hasClusterDirectory():
+			s.Warning = fmt.Sprintf("LEASEHOLD_CLUSTER_DIR is ignored, because there is no cluster in %q, so this command uses the cluster in %q. Correct the variable, or set LEASEHOLD_SERVER or --server.",
+				cmp.Or(c.dir, c.Getenv(directoryVariable)), filepath.Dir(p.data))
 		}
 	}
 	return s

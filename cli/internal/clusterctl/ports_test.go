@@ -83,6 +83,21 @@ func TestDefaultServers_KeepTheClustersOfOneMachineApart(t *testing.T) {
 	}
 }
 
+func TestDefaultServers_DirectoryWithoutACluster_WarnsIfAnotherClusterListens(t *testing.T) {
+	other := clusterWithListener(t)
+	node := nodeProcess{id: "n1", address: other.address("n1"), data: other.path("n1")}
+	t.Chdir(t.TempDir()) // the default directory has no cluster either
+	for dir, want := range map[string]bool{"staging": true, "": false} {
+		c := cluster{Options: Options{Getenv: func(name string) string {
+			return map[string]string{directoryVariable: dir, basePortVariable: strconv.Itoa(other.basePort)}[name]
+		}}}
+		got := c.defaultServers(func() []nodeProcess { return []nodeProcess{node} })
+		if strings.Contains(got.Warning, directoryVariable+" is ignored") != want || got.Err != nil || got.Addresses[0] != node.address {
+			t.Errorf("with the directory %q, got %+v, want the address %s, no error, and a warning: %v", dir, got, node.address, want)
+		}
+	}
+}
+
 func TestDefaultServers_AdviseStartingOnlyIfNoNodeIsLive(t *testing.T) {
 	d := directory{}
 	d.dir, _ = canonical(t.TempDir())
