@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -53,6 +54,33 @@ func TestCreate_KeepsThePermissions(t *testing.T) {
 	create(t, dir, "n1")
 	if gotKey, gotCert := accessOf(t, f.Key), accessOf(t, f.Cert); gotKey != key || gotCert != cert {
 		t.Errorf("the renewed key has %s and the certificate %s, want %s and %s", gotKey, gotCert, key, cert)
+	}
+}
+
+// A sandbox may kill the process for any chown. Here the call only fails, which shows in the permissions.
+func TestCreate_NeedsNoChownForItsOwnFiles(t *testing.T) {
+	dir := t.TempDir()
+	f := create(t, dir, "n1")
+	succeed(t, os.Chmod(f.Key, 0o040)) // a failed chown removes 040 for the group, and adds 400 for the owner
+	want := accessOf(t, f.Key)
+
+	runtime.LockOSThread() // never unlocked, so the thread and its filter end with this test
+	filter := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // loads the number of the system call
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FCHOWN, Jf: 1},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
+	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	_ = unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
+	_, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)))
+	if err := unix.Fchown(-1, -1, -1); !errors.Is(err, unix.EPERM) {
+		t.Skipf("NOT TESTED: a seccomp filter (errno %d) does not stop fchown, which returned: %v", errno, err)
+	}
+
+	create(t, dir, "n1")
+	if got := accessOf(t, f.Key); got != want {
+		t.Errorf("the key that was renewed while fchown fails has %s, want %s", got, want)
 	}
 }
 

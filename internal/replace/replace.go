@@ -68,7 +68,13 @@ func write(path string, fill func(*os.File) error) error {
 func KeepAccess(f *os.File, path string, old fs.FileInfo) (complete bool, err error) {
 	owner, group := ownerOf(old)
 	mode, acl := old.Mode().Perm(), readACL(path)
-	sameGroup := f.Chown(-1, group) == nil && setACL(f, acl)
+	// A chown that would change nothing is omitted, because a sandbox may kill the process for any chown.
+	var hasOwner, hasGroup bool
+	if info, err := f.Stat(); err == nil && owner != -1 {
+		newOwner, newGroup := ownerOf(info)
+		hasOwner, hasGroup = newOwner == owner, newGroup == group
+	}
+	sameGroup := (hasGroup || f.Chown(-1, group) == nil) && setACL(f, acl)
 	switch {
 	case sameGroup:
 	case acl != nil:
@@ -77,7 +83,7 @@ func KeepAccess(f *os.File, path string, old fs.FileInfo) (complete bool, err er
 		mode = withoutGroup(mode)
 	}
 	err = f.Chmod(mode)
-	if f.Chown(owner, -1) != nil { // last, because the caller may not be able to change f afterwards
+	if !hasOwner && f.Chown(owner, -1) != nil { // last, because the caller may not be able to change f afterwards
 		return false, f.Chmod(mode | 0o400) // the caller is the owner now
 	}
 	return sameGroup, err
