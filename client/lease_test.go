@@ -298,3 +298,33 @@ func TestLease_Release_AlwaysRefusedByAProxy_IsNotAnOutage(t *testing.T) {
 		}
 	})
 }
+
+func TestLeases_Release_RetriesInBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, recoversAt := newGrants(), time.Now().Add(time.Second)
+		var refused atomic.Int32
+		proxy := func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path != "/v1/acquire" && time.Now().Before(recoversAt) {
+				refused.Add(1)
+				return respond(http.StatusTooManyRequests, "<html>")(r)
+			}
+			resp, err := g.RoundTrip(r)
+			resp.Header = http.Header{clusterHeader: {"c1"}}
+			return resp, err
+		}
+		// The delay makes simultaneous calls share a request, regardless of the scheduler.
+		c := clientOf(t, map[string]endpoint{"a:1": slowBy(time.Microsecond, proxy)}, "a:1")
+		defer c.Close()
+		all := make(Leases, 100)
+		for i := range all {
+			var err error
+			if all[i], err = c.Acquire(t.Context(), fmt.Sprint("l/", i), AcquireOptions{TTL: time.Minute}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := all.Release()
+		if n := int(refused.Load()); err != nil || n == 0 || n >= len(all) {
+			t.Errorf("Release of %d leases returned %v after %d refused requests, want no error and fewer requests than leases", len(all), err, n)
+		}
+	})
+}
