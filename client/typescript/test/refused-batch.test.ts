@@ -116,3 +116,32 @@ test("a single renewal that is refused as lost ends only its lease", async (t) =
   await world.advance(3400);
   assert.deepEqual(statesOf(leases), ["lost", "held"]);
 });
+
+test("a follower's late refusal does not lead the client away from the leader", async (t) => {
+  const world = new World(t);
+  const leases = await acquireAll(world, "job", 3);
+  world.leader = "b";
+  world.rule = (r) => ({
+    ...(r.host === "a" ? forbidden : world.success(r)),
+    delayMs: r.host === "a" ? 20 : 30, // the split begins before the leader's response arrives
+  });
+  await world.advance(10_000);
+  const refused = () => world.sent.filter(({ host }) => host === "a").length;
+  const before = refused();
+  await world.advance(20_000);
+  assert.equal(refused(), before, "the follower gets no requests after the leader has been found");
+  assert.deepEqual(statesOf(leases), ["held"]);
+});
+
+test("a new leader's refusal leads the client away from a silent server", async (t) => {
+  const world = new World(t);
+  await acquireAll(world, "job", 3);
+  world.leader = "b";
+  world.rule = (r) => {
+    if (r.host === "a") return "silence";
+    return r.op === "status" ? undefined : { ...forbidden, delayMs: 20 };
+  };
+  await world.advance(4200);
+  const hosts = world.of("renew").map(({ host }) => host);
+  assert.deepEqual(hosts.slice(1, 3), ["b", "b"], "the rest of the split goes to the leader");
+});
