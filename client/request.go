@@ -30,7 +30,8 @@ type request struct {
 	// notIdempotent forbids a retry after an attempt whose outcome is unknown.
 	notIdempotent bool
 	// outlastsProxy makes the call retry even if no server responds as leasehold. It is set for a
-	// release once the servers have led to a cluster, so that such a response is probably a proxy's.
+	// release if a cluster ID is configured or the servers have led to a cluster, because such a
+	// response is then probably a proxy's.
 	outlastsProxy bool
 	// wait is how long the server may wait before it responds, and [API.retry] sets waitUntil from
 	// it. waitBody returns the body for the remaining wait. A request without waitBody does not
