@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"unsafe"
 
@@ -62,7 +63,15 @@ func TestCreate_NeedsNoChownForItsOwnFiles(t *testing.T) {
 	dir := t.TempDir()
 	f := create(t, dir, "n1")
 	succeed(t, os.Chmod(f.Key, 0o040)) // a failed chown removes 040 for the group, and adds 400 for the owner
+	if os.Getegid() == 65534 {
+		succeed(t, os.Chmod(f.Key, 0o044)) // this ID may stand for several groups, so 040 needs a chown
+	}
 	want := accessOf(t, f.Key)
+	// All files in this directory have that ID, as in a user namespace that lacks their groups.
+	unmapped := t.TempDir()
+	hasUnmapped := os.Chown(unmapped, -1, 65534) == nil && os.Chmod(unmapped, os.ModeSetgid|0o700) == nil
+	unmappedKey := create(t, unmapped, "n1").Key
+	succeed(t, os.Chmod(unmappedKey, 0o640))
 
 	runtime.LockOSThread() // never unlocked, so the thread and its filter end with this test
 	filter := []unix.SockFilter{
@@ -81,6 +90,10 @@ func TestCreate_NeedsNoChownForItsOwnFiles(t *testing.T) {
 	create(t, dir, "n1")
 	if got := accessOf(t, f.Key); got != want {
 		t.Errorf("the key that was renewed while fchown fails has %s, want %s", got, want)
+	}
+	create(t, unmapped, "n1")
+	if got := accessOf(t, unmappedKey); hasUnmapped && !strings.HasSuffix(got, " 600") {
+		t.Errorf("the key whose group may have changed has %s, want the permissions 600", got)
 	}
 }
 

@@ -62,6 +62,10 @@ func write(path string, fill func(*os.File) error) error {
 	return oserr.RetryWhileOpen(func() error { return os.Rename(tmp.Name(), path) })
 }
 
+// unmappedGroup is the ID that Linux reports for every group that a user namespace lacks. Two files with
+// this ID may have different groups, which matters if the group has permissions of its own.
+const unmappedGroup = 65534
+
 // KeepAccess gives f the owner, group and permissions of old, which is the file at path. On Linux, that
 // includes its access control list (ACL). If the caller may not set all of these, complete is false, and
 // no user but the caller gains access. An error means that the permissions could not be set.
@@ -72,7 +76,8 @@ func KeepAccess(f *os.File, path string, old fs.FileInfo) (complete bool, err er
 	var hasOwner, hasGroup bool
 	if info, err := f.Stat(); err == nil && owner != -1 {
 		newOwner, newGroup := ownerOf(info)
-		hasOwner, hasGroup = newOwner == owner, newGroup == group
+		mayDiffer := group == unmappedGroup && (acl != nil || mode != withoutGroup(mode))
+		hasOwner, hasGroup = newOwner == owner, newGroup == group && !mayDiffer
 	}
 	sameGroup := (hasGroup || f.Chown(-1, group) == nil) && setACL(f, acl)
 	switch {
