@@ -199,8 +199,8 @@ func (l *lastList) String() string { return l.last }
 
 // ignored returns the items that only the earlier lists have.
 func (l *lastList) ignored() []string {
-	counted := splitList(l.last)
-	return slices.DeleteFunc(slices.Clone(l.items), func(item string) bool { return item == "" || slices.Contains(counted, item) })
+	all, counted := slices.Compact(slices.Sorted(slices.Values(l.items))), splitList(l.last)
+	return slices.DeleteFunc(all, func(item string) bool { return item == "" || slices.Contains(counted, item) })
 }
 
 // The following flags are shared by the commands that acquire a lease.

@@ -154,7 +154,7 @@ func stateOnDisk(c *urfave.Context, f *snapshotSaveFlags) (*lease.Snapshot, erro
 	}
 	// A state without a cluster ID is refused later, as an empty backup.
 	if f.clusterID != "" && state.ClusterID != "" && state.ClusterID != f.clusterID {
-		return nil, fmt.Errorf("no backup was written: the data in %s belongs to cluster %s, but --cluster-id is %q", f.data, state.ClusterID, f.clusterID)
+		return nil, fmt.Errorf("no backup was written: --data %s belongs to cluster %s, but --cluster-id is %q; check both flags", f.data, state.ClusterID, f.clusterID)
 	}
 	return state, nil
 }
