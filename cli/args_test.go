@@ -45,6 +45,10 @@ func TestInterspersed_PutsFlagsBeforeArguments(t *testing.T) {
 		{"members --cluster-id remove", "members --cluster-id remove"}, // a value that looks like a subcommand
 		{"members --json remove n3 --help", "members --help remove"},
 		{"members --json -- remove --server A n3", "members remove --json --server A n3"},
+		{"members --json -- remove -- n3", "members remove --json -- n3"},
+		{"fault --json cut -- --for=5s", "fault cut --json --for=5s"},
+		{"snapshot --json inspect -- -file", "snapshot inspect --json -- -file"},
+		{"members remove -- --json", "members remove -- --json"},
 		{"register --json put NAME -- --token", "register put --json -- NAME --token"},
 		{"fault --count 010 drop-reply", "fault drop-reply --count 10"},
 		{"fault --for 5s list", "fault --for 5s list"}, // the library refuses the flag of another subcommand
