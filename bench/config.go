@@ -15,7 +15,7 @@ type Config struct {
 	TTL      time.Duration // TTL of the leases
 	Work     string        // one of Works
 	Key      string        // API key; empty if the nodes do not require one
-	TLS      *tls.Config   // client TLS configuration; nil for plaintext
+	TLS      *tls.Config   // for a leader that uses TLS; nil trusts the system's CAs
 	// Programs, if not empty, are the API clients that send the requests. The benchmark's clients
 	// are divided among them, like the goroutines of real programs. If Programs is empty, each
 	// client uses its own raw connection, which needs less CPU.

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -36,13 +37,15 @@ const callTimeout = 5 * time.Second
 // than 10 KB.
 const maxBody = 1 << 20
 
-func dial(ctx context.Context, address string, config Config) (*conn, error) {
+// dial connects to a base URL. Its scheme decides about TLS, as it has for the client that found it.
+func dial(ctx context.Context, server string, config Config) (*conn, error) {
+	scheme, address, _ := strings.Cut(server, "://")
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	var d interface {
 		DialContext(ctx context.Context, network, address string) (net.Conn, error)
 	} = new(net.Dialer)
-	if config.TLS != nil {
+	if scheme == "https" {
 		d = &tls.Dialer{Config: config.TLS}
 	}
 	c, err := d.DialContext(ctx, "tcp", address)

@@ -2,10 +2,14 @@ package bench
 
 import (
 	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 )
 
@@ -77,5 +81,19 @@ func TestConn_ConnectionClose(t *testing.T) {
 	}
 	if _, _, err := c.post("/v1/renew", nil, 0); err == nil {
 		t.Error("a second request on a closed connection succeeded")
+	}
+}
+
+// Config.TLS is nil if the system's CAs have signed the certificates of the nodes.
+func TestDial_UsesTLSForAnHTTPSLeaderWithoutACA(t *testing.T) {
+	node := httptest.NewTLSServer(http.NotFoundHandler())
+	defer node.Close()
+	c, err := dial(t.Context(), node.URL, Config{Key: "secret"})
+	if err == nil {
+		c.Close()
+	}
+	// On a busy machine, the handshake can time out before it has failed.
+	if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); !isUntrusted && !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("dial returned %v, want a TLS handshake that fails because the certificate is unknown", err)
 	}
 }

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"strings"
 	"time"
 )
 
@@ -38,8 +39,9 @@ func (b *run) result() *Result {
 	if now := time.Now(); now.Before(b.end) { // the benchmark ended early
 		measured = max(now.Sub(b.begin), time.Millisecond)
 	}
+	_, leader, _ := strings.Cut(b.target(), "://")
 	r := &Result{
-		Work: b.config.Work, Clients: b.config.Clients, Leader: b.target(),
+		Work: b.config.Work, Clients: b.config.Clients, Leader: leader,
 		DurationMillis: measured.Milliseconds(), TTLMillis: b.config.TTL.Milliseconds(),
 		Errors: make(map[string]uint64), Programs: len(b.config.Programs),
 	}

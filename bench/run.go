@@ -25,7 +25,7 @@ type run struct {
 	begin, end time.Time
 
 	mu     sync.Mutex // guards leader; held during a search, so that only one worker searches
-	leader string     // host:port
+	leader string     // base URL
 }
 
 // Run runs a benchmark and writes one line to progress every second. It uses c to find the leader
@@ -133,7 +133,7 @@ func (w *worker) prepare(ctx context.Context) error {
 	return errors.Join(err, ctxErr(ctx))
 }
 
-// target returns the address of the last known leader.
+// target returns the base URL of the last known leader.
 func (b *run) target() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -157,7 +157,7 @@ func (b *run) findLeader(ctx context.Context, from string) error {
 	if _, err := b.client.Lease(ctx, "bench", client.Linearizable); err != nil {
 		return err
 	}
-	_, b.leader, _ = strings.Cut(b.client.Leader(), "://")
+	b.leader = b.client.Leader()
 	return nil
 }
 

@@ -176,6 +176,11 @@ func callServer[T any](ctx context.Context, api *API, server string, r request) 
 	if via, routed := api.servers.routeTo(host(base)); routed && !strings.Contains(base, memberPrefix) {
 		base, r.member = via.gateway, via.id
 	}
+	if *api.key.Load() != "" && !api.servers.belongsToCluster(base) {
+		if err := api.transport.checkKeyTransport(server); err != nil {
+			return into, err
+		}
+	}
 	r.serverChosen, r.anyCluster = true, api.pin.required == ""
 	into, err = sendOnce[T](ctx, api, base, r, api.attemptTimeout)
 	if e, ok := errors.AsType[*Error](err); ok && r.member != "" { // name the member, and not only its gateway

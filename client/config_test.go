@@ -65,7 +65,7 @@ func TestNewAPI_ServerGivenTwice_IsOneServer(t *testing.T) {
 }
 
 func TestConfig_KeyMayBeTheContentsOfAFile(t *testing.T) {
-	api, err := NewAPI(Config{Servers: []string{"n1:1"}, Key: "\ufeffnightly.SECRET\r\n"})
+	api, err := NewAPI(Config{Servers: []string{"http://n1:1"}, Key: "\ufeffnightly.SECRET\r\n"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -157,7 +157,7 @@ func wrappedClient(t *testing.T, maxConns int, server endpoint) *Client {
 		return near, nil
 	}
 	hc := &http.Client{Transport: struct{ http.RoundTripper }{transport}}
-	c, err := New(Config{Servers: []string{entry}, Key: "secret", Holder: "h", DisableDiscovery: true, HTTPClient: hc})
+	c, err := New(Config{Servers: []string{"http://" + entry}, Key: "secret", Holder: "h", DisableDiscovery: true, HTTPClient: hc})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -41,6 +41,13 @@ func (s *serverList) noteNamed(server string, res response) {
 	}
 }
 
+// belongsToCluster reports whether a server is given, is behind a given gateway, or was named by a node.
+func (s *serverList) belongsToCluster(server string) bool {
+	gateway, _, _ := strings.Cut(server, memberPrefix)
+	_, isNamed := s.namedBy.Load(host(server))
+	return isNamed || s.isGiven(server) || s.isGiven(gateway)
+}
+
 // routeTo returns the route to the member with this address, if a gateway has named that member.
 func (s *serverList) routeTo(address string) (route, bool) {
 	found, _ := s.routes.Load(address)

@@ -153,7 +153,7 @@ func TestRenewal_LateConfirmation_KeepsItsLeasesInOneBatch(t *testing.T) {
 func TestRenewal_Repetition_BeginsAtAnotherServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLayout()
-		c := l.client(t, Config{Key: "secret", Servers: []string{"b:1"}, DisableDiscovery: true})
+		c := l.client(t, Config{Key: "secret", Servers: []string{"http://b:1"}, DisableDiscovery: true})
 		held := mustAcquire(t, c, "x", AcquireOptions{TTL: time.Minute})
 		silent := strings.TrimPrefix(c.API().Leader(), "http://")
 		var sent atomic.Pointer[time.Time]

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"leasehold/internal/redact"
 	"leasehold/utf8text"
 )
 
@@ -250,7 +251,7 @@ func (s *serverList) forgetLeader() {
 // parseServer returns the base URL of a server.
 func parseServer(server, scheme string) (string, error) {
 	bad := func(why string) (string, error) {
-		return "", fmt.Errorf("server %q: %s; use the form host:port, http://host:port or https://host:port", server, why)
+		return "", fmt.Errorf("server %q: %s; use the form host:port, http://host:port or https://host:port", redact.Address(server), why)
 	}
 	text, err := utf8text.Value(server) // it may come from a file or a variable
 	if err != nil {

@@ -309,7 +309,7 @@ func TestAPI_SetKey_KeepsLeasesAndRequestsInFlight(t *testing.T) {
 			}
 			return g.RoundTrip(r)
 		})
-		c, err := New(Config{Servers: []string{"a:1"}, Key: "old", HTTPClient: &http.Client{Transport: network{"a:1": node}}})
+		c, err := New(Config{Servers: []string{"http://a:1"}, Key: "old", HTTPClient: &http.Client{Transport: network{"a:1": node}}})
 		if err != nil {
 			t.Fatal(err)
 		}

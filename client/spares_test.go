@@ -122,7 +122,7 @@ var (
 
 func (l *layout) client(t *testing.T, config Config) *Client {
 	t.Helper()
-	config.Servers, config.Holder, config.HTTPClient = append(config.Servers, entry), "h", &http.Client{Transport: l}
+	config.Servers, config.Holder, config.HTTPClient = append(config.Servers, "http://"+entry), "h", &http.Client{Transport: l}
 	c, err := New(config)
 	if err != nil {
 		t.Fatal(err)
@@ -467,7 +467,7 @@ func TestSpares_LeaderThatAStatusNamesGetsNoKey(t *testing.T) {
 			l := newLayout()
 			l.put(hang, "silent:1")
 			l.put(nonMembers["requires TLS"], "a:1", "b:1", "c:1")
-			err := call(t.Context(), l.client(t, Config{Key: "secret", Servers: []string{"silent:1"}}).API())
+			err := call(t.Context(), l.client(t, Config{Key: "secret", Servers: []string{"http://silent:1"}}).API())
 			if asked, keys := l.count(entry, "/v1/status"), l.count("b:1", "KEY"); err != nil || asked == 0 || keys != 0 {
 				t.Errorf("%s: returned %v after %d statuses, and the leader got the key %d times; want nil, some and 0", name, err, asked, keys)
 			}

@@ -110,7 +110,8 @@ class World:
         self.connect()
 
     def connect(self, servers="a:1,b:1,c:1", **options):
-        self.session = Session(configure(servers, key=KEY, **options), "me", self, self.warnings.append)
+        urls = configure(servers).servers  # with http://, which a key needs
+        self.session = Session(configure(urls, key=KEY, **options), "me", self, self.warnings.append)
 
     def restore(self):
         self.identity = dict.fromkeys("abc", ("c1", "life2"))

@@ -29,6 +29,7 @@ def test_tls_makes_https_the_default():
         *({"timeout": timeout} for timeout in [0, math.nan, math.inf, "1"]),
         *({"max_request_wait": wait} for wait in [3.9, 601]),
         {"servers": "http://user:secret@a:1"},
+        {"servers": "http://a:1?key=secret"},
         {"key": "secret with spaces"},
         {"key": b"secret"},
         {"ca": "/no/such/file"},
@@ -42,10 +43,41 @@ def test_invalid_configuration_is_refused_without_showing_secrets(arguments):
     assert "secret" not in str(raised.value)
 
 
+@pytest.mark.parametrize(
+    ("servers", "has_ca", "refusal"),
+    [
+        ("127.0.0.1:1,127.9.9.9:1,LocalHost:1,[::1]:1", False, None),
+        ("http://a:1,https://b:1", False, None),
+        ("a:1,http://127.0.0.1:1", True, None),
+        ("a:1", False, "or write http://a:1"),
+        ("127.0.0.1:1,10.0.0.1:1", False, "or write http://10.0.0.1:1"),
+        ("https://a:1,b:1", False, "or write http://b:1"),
+        ("localhost.example:1", False, "without TLS"),
+        ("127.0.0.1.example:1", False, "without TLS"),
+        ("a:1,http://b:1", True, "remove http://"),
+    ],
+)
+def test_key_needs_tls_or_loopback_or_an_explicit_scheme(servers, has_ca, refusal):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT) if has_ca else None
+    configure(servers, key="", ssl_context=context)
+    if refusal is None:
+        assert configure(servers, key="secret", ssl_context=context).key == "secret"
+    else:
+        with pytest.raises(leasehold.InvalidArgument, match=refusal):
+            leasehold.Client(servers, key="secret", ssl_context=context)
+
+
+@pytest.mark.parametrize("argument", ["servers", "ca"])
+def test_misplaced_key_is_not_shown(argument):
+    with pytest.raises(leasehold.InvalidArgument) as raised:
+        leasehold.Client(**{argument: "app.SECRETSECRETSECRETSECRET22"})
+    assert "SECRET" not in str(raised.value)
+
+
 def test_key_may_be_the_contents_of_a_file_and_is_not_shown():
-    config = configure(key="\ufeffsecret\r\n")
+    config = configure("localhost:1", key="\ufeffsecret\r\n")
     assert config.key == "secret"
-    assert "secret" not in repr(config) + repr(leasehold.Client(key="secret"))
+    assert "secret" not in repr(config) + repr(leasehold.Client("localhost:1", key="secret"))
 
 
 @pytest.mark.parametrize(

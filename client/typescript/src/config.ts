@@ -9,6 +9,7 @@ import { SHARED, splitSlot } from "./slots.js";
 import type { AcquireOptions, ClientOptions } from "./types.js";
 
 const DEFAULT_SERVERS = "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003";
+const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 
 export interface Config {
   /** The origins of the nodes, such as `http://127.0.0.1:8001`. */
@@ -21,7 +22,9 @@ export interface Config {
 }
 
 function invalid(message: string): InvalidArgument {
-  return new InvalidArgument("invalid_argument", message);
+  // The message may quote an API key that was given in the place of another argument.
+  const redacted = message.replace(/\.[A-Z2-7]{26}\b/g, ".[redacted]");
+  return new InvalidArgument("invalid_argument", redacted);
 }
 
 export function readConfig(options: ClientOptions, env = process.env): Config {
@@ -41,7 +44,7 @@ export function readConfig(options: ClientOptions, env = process.env): Config {
     throw invalid("holder must not be empty or contain control characters");
   }
   return {
-    servers: parseServers(servers, tls ? "https" : "http"),
+    servers: parseServers(servers, { hasTls: tls !== undefined, hasKey: parseKey(key) !== "" }),
     holder,
     key: parseKey(key),
     ca: tls?.ca === undefined ? undefined : parseCa(tls.ca),
@@ -50,7 +53,11 @@ export function readConfig(options: ClientOptions, env = process.env): Config {
   };
 }
 
-function parseServers(servers: unknown, scheme: string): string[] {
+function parseServers(
+  servers: unknown,
+  { hasTls, hasKey }: { hasTls: boolean; hasKey: boolean },
+): string[] {
+  const scheme = hasTls ? "https" : "http";
   const entries = [servers]
     .flat()
     .flatMap((entry) => checkText("servers", entry).split(","))
@@ -64,6 +71,12 @@ function parseServers(servers: unknown, scheme: string): string[] {
     if (!isOrigin || !(hasScheme || /:\d+$/.test(entry))) {
       // The entry is not quoted, because it may contain a password or a misplaced key.
       throw invalid(`server ${i + 1} must be host:port, http://host:port or https://host:port`);
+    }
+    if (hasKey && url.protocol === "http:" && !LOOPBACK.test(url.hostname)) {
+      const problem = `the API key would be sent to ${url.host} without TLS`;
+      if (hasTls) throw invalid(`${problem}, although TLS is set; remove http:// from the address`);
+      const remedy = `set tls or LEASEHOLD_CA, or write ${url.origin} if the server has no TLS`;
+      if (!hasScheme) throw invalid(`${problem}; ${remedy}`);
     }
     return url.origin;
   });

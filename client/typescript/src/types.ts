@@ -11,7 +11,10 @@ export interface ClientOptions {
   servers?: string | readonly string[] | undefined;
   /** The name under which the client holds leases. The default is unique to this client. */
   holder?: string | undefined;
-  /** The API key. The default is `LEASEHOLD_KEY`. */
+  /**
+   * The API key. The default is `LEASEHOLD_KEY`. It needs TLS, except for servers on loopback. To
+   * send it unencrypted to other servers, write them with `http://`, and do not set `tls`.
+   */
   key?: string | undefined;
   /**
    * Makes `host:port` mean https. `ca` is a PEM certificate that replaces the system's CAs. The

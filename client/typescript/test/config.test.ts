@@ -19,6 +19,32 @@ test("a key may be the contents of a file", () => {
   assert.equal(readConfig({}, { LEASEHOLD_KEY: "\uFEFFsecret\r\n" }).key, "secret");
 });
 
+test("a key needs TLS, loopback or an explicit scheme", () => {
+  for (const [options, refusal] of [
+    [{ servers: "127.0.0.1:1,127.9.9.9:1,LocalHost:1,[::1]:1" }],
+    [{ servers: "http://a:1,https://b:1" }],
+    [{ servers: "a:1,http://127.0.0.1:1", tls: {} }],
+    [{ servers: "a:1" }, /or write http:..a:1/],
+    [{ servers: "127.0.0.1:1,10.0.0.1:1" }, /or write http:..10.0.0.1:1/],
+    [{ servers: "https://a:1,b:1" }, /or write http:..b:1/],
+    [{ servers: "localhost.example:1" }, /without TLS/],
+    [{ servers: "127.0.0.1.example:1" }, /without TLS/],
+    [{ servers: "a:1,http://b:1", tls: {} }, /remove http:/],
+  ] as [object, RegExp?][]) {
+    assert.equal(readConfig(options, {}).key, "");
+    const withKey = () => readConfig(options, { LEASEHOLD_KEY: "secret" });
+    if (refusal) assert.throws(withKey, refusal);
+    else assert.equal(withKey().key, "secret");
+  }
+});
+
+test("a key in the place of a file name is not shown", () => {
+  assert.throws(
+    () => readConfig({}, { LEASEHOLD_CA: "app.SECRETSECRETSECRETSECRET22" }),
+    (error) => error instanceof InvalidArgument && !inspect(error).includes("SECRET"),
+  );
+});
+
 test("an invalid configuration is rejected without quoting secrets", () => {
   const servers = ["", "a", "ftp://a:1", "a:1/path", "a:1?b", "a:99999", "http://u:secret@a:1", 7];
   for (const options of [

@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any, Final, TypedDict
+from urllib.parse import urlsplit
 
 from .errors import InvalidArgument
 
@@ -108,13 +109,14 @@ def configure(
         ca = os.environ.get("LEASEHOLD_CA") or None
     if servers is None:
         servers = os.environ.get("LEASEHOLD_SERVER") or DEFAULT_SERVERS
-    urls = _server_urls(servers, "http" if ca is None and ssl_context is None else "https")
+    key = _key(os.environ.get("LEASEHOLD_KEY", "") if key is None else key)
+    urls = _server_urls(servers, has_ca=ca is not None or ssl_context is not None, has_key=key != "")
     if holder is not None and not (text("holder", holder, 255) and holder.isprintable()):
         raise InvalidArgument("holder must be printable text, and must not be empty")
     return Config(
         servers=urls,
         holder=holder,
-        key=_key(os.environ.get("LEASEHOLD_KEY", "") if key is None else key),
+        key=key,
         tls=ssl_context or _tls_context(ca, urls),
         timeout=seconds("timeout", timeout, least=0.001),
         max_request_wait=seconds("max_request_wait", max_request_wait, least=4, most=600),
@@ -124,18 +126,37 @@ def configure(
 _SERVER = re.compile(r"(?:(https?)://)?(\[[0-9a-f:.]+\]|[\w.-]+)(?::([0-9]{1,5}))?/?", re.ASCII)
 
 
-def _server_urls(servers: str | Iterable[str], default_scheme: str) -> tuple[str, ...]:
+def _server_urls(servers: str | Iterable[str], *, has_ca: bool, has_key: bool) -> tuple[str, ...]:
     items = list(servers) if isinstance(servers, Iterable) and not isinstance(servers, str) else [servers]
     if not items or not all(isinstance(item, str) for item in items):
         raise InvalidArgument("servers must be a string or a list of strings, and must not be empty")
     urls = []
     for address in ",".join(items).split(","):
-        url = parse_server(address.strip(), default_scheme)
+        url = parse_server(address.strip(), "https" if has_ca else "http")
         if url is None:
-            shown = address.rpartition("@")[2]  # never show a password
+            shown = _redacted(re.sub(r"(?s)^.*@|[?#].*", "", address))  # never show a password
             raise InvalidArgument(f"invalid server {shown!r}: use host:port, http://host:port or https://host:port")
+        if has_key and url.startswith("http:") and not _is_loopback(url):
+            problem = f"the API key would be sent to {url.removeprefix('http://')} without TLS"
+            if has_ca:
+                raise InvalidArgument(f"{problem}, although a CA is set; remove http:// from the address")
+            if "://" not in address:
+                raise InvalidArgument(f"{problem}; set ca or LEASEHOLD_CA, or write {url} if the server has no TLS")
         urls.append(url)
     return tuple(dict.fromkeys(urls))
+
+
+def _is_loopback(url: str) -> bool:
+    host = urlsplit(url).hostname or ""
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
+def _redacted(message: str) -> str:
+    """Hide the random part of an API key that was given in the place of another argument."""
+    return re.sub(r"\.[A-Z2-7]{26}\b", ".[redacted]", message)
 
 
 def parse_server(address: str, default_scheme: str = "http") -> str | None:
@@ -169,7 +190,7 @@ def _tls_context(ca: str | os.PathLike[str] | None, urls: tuple[str, ...]) -> ss
         try:
             context.load_verify_locations(ca)
         except (OSError, TypeError, ValueError) as error:
-            raise InvalidArgument(f"cannot read the CA certificate {ca!r}: {error}") from None
+            raise InvalidArgument(_redacted(f"cannot read the CA certificate {ca!r}: {error}")) from None
     elif any(url.startswith("https:") for url in urls):
         context.load_default_certs()
     return context

@@ -41,7 +41,8 @@ class BaseClient:
             separated by commas. The default is $LEASEHOLD_SERVER, or else the local demo cluster.
             One node is enough to find the leader, but list all nodes in case that node is down.
         holder: the name under which the client holds leases. The default is unique to the client.
-        key: the API key. The default is $LEASEHOLD_KEY.
+        key: the API key. The default is $LEASEHOLD_KEY. It needs TLS, except for servers on loopback.
+            To send it unencrypted to other servers, write them with "http://", and set no CA.
         ca: the file of the CA certificate that verifies the nodes. The default is $LEASEHOLD_CA.
         ssl_context: replaces `ca`. With either of them, "host:port" means https.
         timeout: the limit for a call with all its retries, not counting a wait in the queue or for
