@@ -1,14 +1,22 @@
 package cli
 
 import (
-	"io"
+	"net/http"
 	"net/http/httputil"
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	urfave "github.com/urfave/cli/v2"
+
+	"leasehold/cli/internal/clusterctl"
+	"leasehold/client"
+	"leasehold/httpapi/wire"
 )
 
 func TestClusterID_CommandsUseThatClusterOnly(t *testing.T) {
@@ -24,76 +32,120 @@ func TestClusterID_CommandsUseThatClusterOnly(t *testing.T) {
 	run(t, s.address, "acquire", "--cluster-id", status.ClusterID, "jobs/a").expect(t, exitDone, "token       4", "")
 }
 
-func TestDefaultServers_WarnOfAnIgnoredBasePort(t *testing.T) {
+// runIn runs a command line with these environment variables.
+func runIn(t *testing.T, env map[string]string, line string) result {
+	var stdout, stderr output
+	code := Run(t.Context(), splitLine("leasehold "+line), &stdout, &stderr, func(name string) string { return env[name] })
+	return result{code: code, stdout: stdout.String(), stderr: stderr.String()}
+}
+
+func TestDefaultServers_AreNotUsedAgainstAVariable(t *testing.T) {
 	t.Parallel()
 	withCluster, empty := t.TempDir(), t.TempDir()
 	if err := os.WriteFile(filepath.Join(withCluster, "size"), []byte("3 9100\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ dir, port, first, want string }{
-		{withCluster, "", "127.0.0.1:9101", ""},
-		{withCluster, "9100", "127.0.0.1:9101", ""},
-		{withCluster, "9200", "127.0.0.1:9101", "LEASEHOLD_BASE_PORT=9200 is ignored"},
-		{empty, "9200", "127.0.0.1:9201", ""},
-		{empty, "92OO", "127.0.0.1:8001", `invalid LEASEHOLD_BASE_PORT "92OO"`},
+	for _, c := range []struct{ dir, port, want string }{
+		{withCluster, "9200", "LEASEHOLD_BASE_PORT is 9200"},
+		{empty, "9200", "there is no cluster in"},
+		{empty, "92OO", `invalid LEASEHOLD_BASE_PORT "92OO"`},
 	} {
-		var stderr output
 		env := map[string]string{"LEASEHOLD_CLUSTER_DIR": c.dir, "LEASEHOLD_BASE_PORT": c.port}
-		p := &program{stderr: &stderr, env: func(name string) string { return env[name] }}
-		first := p.addresses(newAccess())[0]
-		p.addresses(newAccess())
-		warnings := stderr.String()
-		if first != c.first || strings.Count(warnings, "LEASEHOLD_BASE_PORT") != min(len(c.want), 1) || !strings.Contains(warnings, c.want) {
-			t.Errorf("%+v gives the first address %s and the warnings %q", c, first, warnings)
-		}
+		runIn(t, env, "list --timeout 1ms").expect(t, exitError, "", c.want)
 	}
 }
 
-func TestEmptyFlags_NodeWarnsOnce(t *testing.T) {
+func TestDefaultServers_MustBelongToTheClusterOfAJob(t *testing.T) {
 	t.Parallel()
-	const keys, tls = "--keys is empty", "--tls-cert is empty"
-	for line, want := range map[string]string{
-		"":                                 "",
-		"--keys=":                          keys,
-		"--keys= --insecure":               keys,
-		"--tls-cert= --tls-key= --tls-ca=": tls,
-		"--tls-ca= --insecure":             "--tls-ca is empty",
+	for _, c := range []struct{ line, servers, want string }{
+		{line: "list", want: "of-job"},
+		{line: "list --cluster-id stated", want: "stated"},
+		{line: "list --server 127.0.0.1:1"},
+		{line: "list", servers: "127.0.0.1:1"},
 	} {
-		s := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), strings.Fields(line)...)
-		s.stop(t)
-		log := s.stderr.String()
-		if got := strings.Count(log, " empty, so "); got != min(len(want), 1) || !strings.Contains(log, want) {
-			t.Errorf("serve %s logged %d warnings about empty flags, want only %q:\n%s", line, got, want, log)
+		env := map[string]string{"LEASEHOLD_CLUSTER_ID": "of-job", serversVariable: c.servers}
+		p, a := &program{env: func(name string) string { return env[name] }}, newAccess()
+		if !strings.Contains(c.line, "--server") && c.servers == "" {
+			p.defaults = &clusterctl.Servers{Addresses: []string{"127.0.0.1:1"}} // whatever runs on this machine
+		}
+		var cfg client.Config
+		list := &urfave.Command{Name: "list", Flags: a.flags(), Action: func(c *urfave.Context) (err error) {
+			cfg, err = p.config(c, a)
+			return err
+		}}
+		err := (&urfave.App{Commands: []*urfave.Command{list}}).Run(splitLine("leasehold " + c.line))
+		if err != nil || cfg.ClusterID != c.want {
+			t.Errorf("%+v requires the cluster %q, with the error %v", c, cfg.ClusterID, err)
 		}
 	}
 }
 
-func TestCredentials_ClientWarnsOfFlagsWithoutEffect(t *testing.T) {
+func TestEmptyProtection_IsAUsageError(t *testing.T) {
 	t.Parallel()
-	s, dir := startSingleNode(t), t.TempDir()
+	// The data directory is invalid too, so that no node starts if the flag is accepted.
+	const serve = "serve --id n1 --address 127.0.0.1:1 --data= --insecure"
+	for command, flags := range map[string][]string{
+		serve:                             {"keys", "tls-cert", "tls-key", "tls-ca"},
+		"list --timeout 1ms":              {"ca", "key-file", "cluster-id"},
+		"members --timeout 1ms remove n1": {"ca", "key-file"},
+		"inspect --data missing":          {"ca", "key-file"},
+		"gateway --bind invalid":          {"ca"},
+	} {
+		for _, flag := range flags {
+			expectLine(t, "127.0.0.1:1", command+" --"+flag+"=", exitUsage, "", "--"+flag+" is empty")
+		}
+	}
+}
+
+// Linux connects 0.0.0.0 to this machine, but the address does not count as loopback.
+func TestCommands_SendAKeyWithoutTLSOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("needs an address of this machine that is not loopback")
+	}
+	dir := t.TempDir()
 	issueCertificate(t, dir)
 	ca := filepath.Join(dir, "ca.pem")
-	const withoutTLS = "--ca is empty, so requests and API keys may be sent without TLS"
-	for _, c := range []struct{ line, key, ca, want string }{
-		{line: "list"},
-		{line: "list --key-file="},
-		{line: "list --key-file=", key: "k", want: "--key-file is empty, so the API key in LEASEHOLD_KEY is used"},
-		{line: "list --ca=", want: withoutTLS},
-		{line: "inspect --ca= --data " + strconv.Quote(s.data), want: withoutTLS},
-		{line: "list --ca= --timeout 1ms --server https://" + s.address, want: "--ca is empty, so all CAs of this system are trusted"},
-		{line: "list --ca= --timeout 1ms", ca: ca},
-		{line: "list --ca " + strconv.Quote(ca) + " --server HTTP://" + s.address, want: "--ca is ignored for HTTP://" + s.address},
-		{line: "list --ca " + strconv.Quote(ca) + " --timeout 1ms"},
-		{line: "list --server http://" + s.address, ca: ca},
-	} {
-		env := map[string]string{serversVariable: s.address, keyVariable: c.key, caVariable: c.ca}
-		var stderr output
-		code := Run(t.Context(), splitLine("leasehold "+c.line), io.Discard, &stderr, func(name string) string { return env[name] })
-		if got := strings.Count(stderr.String(), "warning"); got != min(len(c.want), 1) || !strings.Contains(stderr.String(), c.want) {
-			t.Errorf("%+v printed %q, want only that warning", c, stderr.String())
+	var keysSeen atomic.Int64
+	local := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get(wire.KeyHeader) != "" {
+			keysSeen.Add(1)
 		}
-		if code != exitDone && !strings.Contains(c.line, "--timeout") {
-			t.Errorf("%+v exited with %d, want 0", c, code)
+		newFakeNode().ServeHTTP(w, r)
+	})
+	local = withoutScheme(local)
+	remote := strings.Replace(local, "127.0.0.1", "0.0.0.0", 1)
+	for _, c := range []struct{ servers, ca, refusal string }{
+		{servers: remote, refusal: "or write http://" + remote},
+		{servers: local + "," + remote, refusal: "or write http://" + remote},
+		{servers: "http://" + remote, ca: ca, refusal: "remove http://"},
+		{servers: "http://" + remote},
+		{servers: local},
+		{servers: "http://" + local, ca: ca},
+	} {
+		env := map[string]string{serversVariable: c.servers, keyVariable: "secret", caVariable: c.ca}
+		got := runIn(t, env, "get a")
+		if isSent := keysSeen.Swap(0) > 0; isSent != (c.refusal == "") || !strings.Contains(got.stderr, c.refusal) {
+			t.Errorf("%+v: the key was sent: %v, and the command printed %q", c, isSent, got.stderr)
+		}
+	}
+	run(t, "http://"+remote, "get", "--ca", ca, "a").expect(t, exitUsage, "", "--ca turns on TLS")
+}
+
+func TestMessages_DoNotShowAMisplacedKey(t *testing.T) {
+	t.Parallel()
+	keys := strconv.Quote(filepath.Join(t.TempDir(), "node.keys"))
+	key := strings.TrimSpace(runIn(t, nil, "key --keys "+keys+" operator admin").stdout)
+	_, secret, _ := strings.Cut(key, ".")
+	serve := "serve --id n1 --address 127.0.0.1:1 --data " + strconv.Quote(t.TempDir())
+	for _, line := range []string{
+		"list --server https://operator:KEY@127.0.0.1:1", "list --server 127.0.0.1:1/?key=KEY", "list --server KEY",
+		"list --key-file KEY", "list --ca KEY", "list KEY", "list --timeout KEY", "cluster KEY",
+		serve + " --join https://operator:KEY@127.0.0.1:2", serve + " --keys KEY",
+	} {
+		got := run(t, "127.0.0.1:1", splitLine(strings.ReplaceAll(line, "KEY", key))...)
+		if got.code == exitDone || got.stderr == "" || strings.Contains(got.stdout+got.stderr, secret) {
+			t.Errorf("%s exited with %d and printed %q; want an error without the key", line, got.code, got.stdout+got.stderr)
 		}
 	}
 }

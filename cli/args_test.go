@@ -138,9 +138,8 @@ func TestFlags_CountWhereverTheyStand(t *testing.T) {
 			}
 			reported++
 			words := slices.Insert(slices.Clone(line), len(path)-1, spellings(f)[0]...)
-			got, warnings, err := received(path, words)
-			if got != "[ARGUMENT]" || strings.Count(warnings, "\n") != 1 || !strings.Contains(warnings, "--"+f.Names()[0]+" is ignored") || err != nil {
-				t.Errorf("%q gives the command %q with the warnings %q and the error %v, want its argument and one warning", words, got, warnings, err)
+			if got, _, err := received(path, words); got != "" || err == nil || !strings.Contains(err.Error(), "no flag --"+f.Names()[0]) {
+				t.Errorf("%q gives the command %q with the error %v, want a usage error that names the flag", words, got, err)
 			}
 		}
 	})

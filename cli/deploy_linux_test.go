@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +16,9 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"leasehold/client"
+	"leasehold/httpapi/wire"
 )
 
 // These tests start real processes with the arguments and variables of the files in deploy. They
@@ -24,7 +29,27 @@ import (
 type container struct {
 	args, env []string
 	volume    string // the mount point of its volume, or ""
+	secret    string // the mount point of its Secret, or ""
 	listen    string // the address on which it must listen, so that others can reach it
+}
+
+// secret is what the manual puts into the Secret, and what a client needs. Its zero value suits an open cluster.
+type secret struct {
+	dir, key string
+	tls      *tls.Config
+}
+
+func newSecret(t *testing.T) secret {
+	t.Helper()
+	s := secret{dir: t.TempDir()}
+	run(t, "", "cert", "--out", s.dir, "leasehold", "127.0.0.1").expect(t, exitDone, "leasehold.pem", "")
+	s.key = strings.TrimSpace(run(t, "", "key", "--keys", filepath.Join(s.dir, "node.keys"), "operator", "admin").stdout)
+	var cfg client.Config
+	if err := (&credentials{ca: filepath.Join(s.dir, "ca.pem")}).addTo(t.Context(), &cfg, onlyServers("")); err != nil {
+		t.Fatal(err)
+	}
+	s.tls = cfg.TLS
+	return s
 }
 
 // hostAndPort matches the addresses in an argument.
@@ -32,7 +57,7 @@ var hostAndPort = regexp.MustCompile(`[\w.-]+:\d+`)
 
 // start runs the container at a loopback address. The map hosts translates the other addresses, and
 // must contain all of them.
-func (c container) start(t *testing.T, address string, hosts map[string]string) {
+func (c container) start(t *testing.T, address string, hosts map[string]string, s secret) {
 	t.Helper()
 	translate := func(words []string) (translated []string) {
 		for _, word := range words {
@@ -40,6 +65,10 @@ func (c container) start(t *testing.T, address string, hosts map[string]string) 
 				word = "--data=" + t.TempDir()
 			} else if flag == "--data" {
 				t.Fatalf("%s is not the volume %q", word, c.volume)
+			}
+			if flag, file, isSecret := strings.Cut(word, "="+c.secret+"/"); isSecret && c.secret != "" {
+				translated = append(translated, flag+"="+filepath.Join(s.dir, file))
+				continue
 			}
 			translated = append(translated, hostAndPort.ReplaceAllStringFunc(word, func(found string) string {
 				if found == c.listen {
@@ -60,12 +89,17 @@ func (c container) start(t *testing.T, address string, hosts map[string]string) 
 }
 
 // awaitOK waits until a GET request succeeds with a body that contains the text.
-func awaitOK(t *testing.T, address, path, text string) {
+func (s secret) awaitOK(t *testing.T, url, text string) {
 	t.Helper()
-	client := http.Client{Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	hc := http.Client{Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: s.tls}}
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set(wire.KeyHeader, s.key)
 	for late := time.After(testTimeout); ; {
 		var body []byte
-		response, err := client.Get("http://" + address + path)
+		response, err := hc.Do(request)
 		if err == nil {
 			body, err = io.ReadAll(response.Body)
 			response.Body.Close()
@@ -75,7 +109,7 @@ func awaitOK(t *testing.T, address, path, text string) {
 		}
 		select {
 		case <-late:
-			t.Fatalf("GET %s%s: got %q, %v; want status 200 and %q", address, path, body, err, text)
+			t.Fatalf("GET %s: got %q, %v; want status 200 and %q", url, body, err, text)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -131,16 +165,16 @@ func TestDeploy_Compose_StartsALabClusterBehindTheGateway(t *testing.T) {
 		if !slices.Equal(s.DNS, []string{"127.0.0.1"}) {
 			t.Errorf("%s has the name servers %q; want 127.0.0.1, so that lookups of a dead node stay in the container", name, s.DNS)
 		}
-		if name != "gateway" && !slices.Contains(s.Command, "--insecure") {
-			t.Errorf("%s lacks --insecure, so it warns although its port is not published", name)
+		if !slices.Contains(s.Command, "--insecure") {
+			t.Errorf("%s lacks --insecure, so it would not start in its container", name)
 		}
-		c.start(t, addresses[i], hosts)
+		c.start(t, addresses[i], hosts, secret{})
 	}
 	gateway := addresses[slices.Index(names, "gateway")]
 	for _, name := range names {
 		if name != "gateway" {
-			awaitOK(t, gateway, "/nodes/"+name+"/readyz", "")
-			awaitOK(t, gateway, "/nodes/"+name+"/v1/faults", "")
+			secret{}.awaitOK(t, "http://"+gateway+"/nodes/"+name+"/readyz", "")
+			secret{}.awaitOK(t, "http://"+gateway+"/nodes/"+name+"/v1/faults", "")
 		}
 	}
 	// The gateway listens on loopback here, where it would pass the lab routes even without the flag.
@@ -178,13 +212,14 @@ type kubeContainer struct {
 		} `yaml:"valueFrom"`
 	}
 	ReadinessProbe struct {
-		HTTPGet      struct{ Path string } `yaml:"httpGet"`
-		InitialDelay int                   `yaml:"initialDelaySeconds"`
+		HTTPGet      struct{ Path, Scheme string } `yaml:"httpGet"`
+		InitialDelay int                           `yaml:"initialDelaySeconds"`
 	} `yaml:"readinessProbe"`
 	Lifecycle struct {
 		PreStop struct{ Sleep struct{ Seconds int } } `yaml:"preStop"`
 	}
 	VolumeMounts []struct {
+		Name      string
 		MountPath string `yaml:"mountPath"`
 	} `yaml:"volumeMounts"`
 }
@@ -202,9 +237,11 @@ func (k kubeContainer) inPod(pod, listen string) container {
 	for _, arg := range k.Args {
 		c.args = append(c.args, strings.NewReplacer(references...).Replace(arg))
 	}
+	mounts := make(map[string]string)
 	for _, mount := range k.VolumeMounts {
-		c.volume = mount.MountPath
+		mounts[mount.Name] = mount.MountPath
 	}
+	c.volume, c.secret = mounts["data"], mounts["secret"]
 	return c
 }
 
@@ -241,6 +278,7 @@ func TestDeploy_Kubernetes_FormsAClusterAndGrowsToFive(t *testing.T) {
 	peers := set.ServiceName + ".course.svc.cluster.local:8001"
 	addresses := reserveMembers(t, 6).Addresses()
 	gateway, hosts := addresses[5], make(map[string]string)
+	s, probe := newSecret(t), node.ReadinessProbe.HTTPGet
 	pod := func(i int) string { return fmt.Sprintf("leasehold-%d", i) }
 	scale := func(from, to int) {
 		hosts[peers] = strings.Join(addresses[:to], ",")
@@ -248,17 +286,17 @@ func TestDeploy_Kubernetes_FormsAClusterAndGrowsToFive(t *testing.T) {
 			hosts[pod(i)+"."+peers] = addresses[i]
 		}
 		for i := from; i < to; i++ {
-			node.inPod(pod(i), "0.0.0.0:8001").start(t, addresses[i], hosts)
+			node.inPod(pod(i), "0.0.0.0:8001").start(t, addresses[i], hosts, s)
 		}
 		for i := range to {
-			awaitOK(t, addresses[i], node.ReadinessProbe.HTTPGet.Path, "")
+			secret{tls: s.tls}.awaitOK(t, probe.Scheme+"://"+addresses[i]+probe.Path, "") // the kubelet has no key
 		}
 	}
 
 	scale(0, set.Replicas)
-	objects["Deployment/leasehold-gateway"].Spec.Template.Spec.Containers[0].inPod("gateway", "127.0.0.1:8100").start(t, gateway, hosts)
+	objects["Deployment/leasehold-gateway"].Spec.Template.Spec.Containers[0].inPod("gateway", "127.0.0.1:8100").start(t, gateway, hosts, s)
 	scale(set.Replicas, 5)
 	for i := range 5 {
-		awaitOK(t, gateway, "/v1/cluster", `"`+pod(i)+`"`)
+		s.awaitOK(t, "http://"+gateway+"/v1/cluster", `"`+pod(i)+`"`)
 	}
 }

@@ -62,8 +62,18 @@ func required(c *urfave.Context, flag string) error {
 	return nil
 }
 
-// isSetToEmpty reports whether a flag was given with an empty value.
-func isSetToEmpty(c *urfave.Context, flag string) bool { return c.IsSet(flag) && c.String(flag) == "" }
+// protectiveFlags turn on a protection. An unset shell variable must not turn it off again.
+var protectiveFlags = []string{"keys", "tls-cert", "tls-key", "tls-ca", "ca", "key-file", "cluster-id"}
+
+// noEmptyProtection returns a usage error if one of the protectiveFlags has an empty value.
+func noEmptyProtection(c *urfave.Context) error {
+	for _, flag := range protectiveFlags {
+		if c.IsSet(flag) && c.String(flag) == "" {
+			return usagef(c, "--%s is empty; give it a value, or omit it", flag)
+		}
+	}
+	return nil
+}
 
 // asUsageError converts the error of a failed check to a usage error. If a signal interrupted the
 // check, it returns the signal's error instead.
@@ -184,24 +194,16 @@ func (i *logIndex) String() string {
 	return strconv.FormatUint(*i.given, 10)
 }
 
-// lastList is the value of a flag for a comma-separated list. If the flag is repeated, the last list counts.
-type lastList struct {
-	last  string
-	items []string // of all lists
-}
+// listFlag is the value of a flag for a comma-separated list. A repeated flag adds the items that are new.
+type listFlag []string
 
-func (l *lastList) Set(text string) error {
-	l.last, l.items = text, append(l.items, splitList(text)...)
+func (l *listFlag) Set(text string) error {
+	isKnown := func(item string) bool { return slices.Contains(*l, item) }
+	*l = append(*l, slices.DeleteFunc(splitList(text), isKnown)...)
 	return nil
 }
 
-func (l *lastList) String() string { return l.last }
-
-// ignored returns the items that only the earlier lists have.
-func (l *lastList) ignored() []string {
-	all, counted := slices.Compact(slices.Sorted(slices.Values(l.items))), splitList(l.last)
-	return slices.DeleteFunc(all, func(item string) bool { return item == "" || slices.Contains(counted, item) })
-}
+func (l *listFlag) String() string { return strings.Join(*l, ",") }
 
 // The following flags are shared by the commands that acquire a lease.
 

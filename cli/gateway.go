@@ -32,11 +32,14 @@ leader. Use it where only one port is in reach, as through a tunnel or from outs
 
 The gateway stores nothing. It uses the cluster to which most of the servers belong, so list
 each node by its own address. Restart the gateway after you wipe or restore the cluster. It
-passes the API keys of its clients to the nodes, and serves plain HTTP even if they use TLS.`,
+passes the API keys of its clients to the nodes, and serves plain HTTP even if they use TLS.
+Without --ca, it refuses a request with a key, unless each server is a loopback address or
+begins with http:// or https://.`,
 		Flags: append(flags,
 			&urfave.StringFlag{Name: "bind", Value: "127.0.0.1:8100", Usage: "listen on `HOST:PORT`"},
 			&urfave.StringFlag{Name: "allow-host", Usage: "let browsers use the host `NAME` of this machine or a proxy, besides IP addresses and localhost"},
-			&urfave.BoolFlag{Name: "allow-lab", DisableDefaultText: true, Usage: "let clients inject faults and kill nodes although --bind is not a loopback address"},
+			&urfave.BoolFlag{Name: "allow-lab", DisableDefaultText: true, Usage: "let clients inject faults and kill nodes although --allow-host is set or --bind is not a loopback address"},
+			&urfave.BoolFlag{Name: "insecure", DisableDefaultText: true, Usage: "let --bind be reachable from other machines, although their requests and API keys are not encrypted"},
 		),
 		Action: func(c *urfave.Context) error { return p.gateway(c, a) },
 	}
@@ -55,11 +58,6 @@ func (p *program) gateway(c *urfave.Context, a *access) error {
 	log := newLogQueue(p.stderr)
 	defer log.close()
 	cfg.Logger = newLogger(hclog.LoggerOptions{Name: "gateway", Output: log})
-	isLocal := isLoopback(l.Addr().String())
-	cfg.Lab = isLocal || c.Bool("allow-lab")
-	if !isLocal {
-		cfg.Logger.Warn("other machines may be able to reach the cluster through this gateway, and their requests and API keys are not encrypted", "lab_routes", cfg.Lab)
-	}
 	cfg.Logger.Info("serving", "url", localURL(l.Addr()), "listening", l.Addr().String(), "servers", strings.Join(cfg.Servers, ","))
 	if err := gateway.Serve(c.Context, l, cfg); err != nil {
 		return err
@@ -95,10 +93,21 @@ func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Confi
 		}
 		cfg.HostNames = []string{name}
 	}
+	open := exposure{
+		addresses: []string{c.String("bind")}, insecure: c.Bool("insecure"),
+		risk:   "other machines could use the cluster through this gateway, with unencrypted requests and API keys",
+		remedy: "Bind the gateway to 127.0.0.1 behind a tunnel or an HTTPS proxy",
+	}
+	if err := open.check(); err != nil {
+		return cfg, asUsageError(c, err)
+	}
+	isPrivate := isLoopback(c.String("bind")) && cfg.HostNames == nil
+	cfg.Lab = isPrivate || c.Bool("allow-lab")
 	access, err := p.config(c, a)
 	if err != nil {
 		return cfg, err
 	}
+	access.Key = "" // the gateway has no key of its own
 	if err := access.Validate(); err != nil {
 		return cfg, asUsageError(c, err)
 	}
@@ -113,6 +122,10 @@ func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Confi
 			return cfg, usagef(c, "server %q has a path; give the address of a node", server)
 		}
 		cfg.Servers = append(cfg.Servers, address)
+	}
+	if cfg.TLS == nil {
+		access.Key = "any-key" // the gateway may send a key where a client may
+		cfg.KeyRefusal = access.Validate()
 	}
 	cfg.Dial = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
 	return cfg, nil

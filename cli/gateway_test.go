@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -28,6 +29,8 @@ func serveGateway(t *testing.T, flags ...string) *server {
 
 func TestGatewayCommand_RefusesInvalidFlags(t *testing.T) {
 	for line, want := range map[string]string{
+		"--bind 192.0.2.1:8100":              "or accept that risk with --insecure",
+		"--bind 192.0.2.1:8100 --allow-lab":  "or accept that risk with --insecure",
 		"--bind 8100":                        "must have the form HOST:PORT",
 		"--bind 127.0.0.1:":                  "must have the form HOST:PORT",
 		"--allow-host https://lab.example":   "without a scheme or a port",
@@ -38,6 +41,33 @@ func TestGatewayCommand_RefusesInvalidFlags(t *testing.T) {
 	} {
 		t.Run(line, func(t *testing.T) { expectLine(t, unusedAddress(t), "gateway "+line, exitUsage, "", want) })
 	}
+}
+
+func TestGatewayCommand_BehindAProxy_PassesLabRoutesOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	node := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), "--lab")
+	for flags, refusal := range map[string]string{"": "", "--allow-host lab.example": "--allow-lab", "--allow-host lab.example --allow-lab": ""} {
+		gateway := serveGateway(t, append(strings.Fields(flags), "--server", node.address)...)
+		got := run(t, gateway.address+"/nodes/n1", "fault", "heal")
+		if (got.code == exitDone) != (refusal == "") || !strings.Contains(got.stdout+got.stderr, refusal) {
+			t.Errorf("through a gateway with %q, a heal gave %+v; want the refusal %q", flags, got, refusal)
+		}
+	}
+}
+
+// Linux connects 0.0.0.0 to this machine, but the address does not count as loopback.
+func TestGatewayCommand_PassesAKeyOnWithoutTLSOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("needs an address of this machine that is not loopback")
+	}
+	remote := strings.Replace(startSingleNode(t).address, "127.0.0.1", "0.0.0.0", 1)
+	through := func(server, key string) result {
+		return runIn(t, map[string]string{serversVariable: serveGateway(t, "--server", server).address, keyVariable: key}, "get a")
+	}
+	through(remote, "secret").expect(t, exitError, "", "or write http://"+remote)
+	through(remote, "").expect(t, exitDone, "free", "")
+	through("http://"+remote, "secret").expect(t, exitDone, "free", "")
 }
 
 func TestLocalURL_IsAnAddressThatABrowserCanOpen(t *testing.T) {

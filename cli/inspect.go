@@ -65,7 +65,8 @@ func (p *program) inspectCommand() *urfave.Command {
 		UsageText: "leasehold inspect --data DIR [--from INDEX] [--limit N]",
 		Description: `Shows which node the directory belongs to, its Raft log and its snapshots. The command
 changes nothing. If the node is running, the command requests the log entries from the node
-instead of reading the log files.
+instead of reading the log files. To send an API key to a node without TLS, list its address
+with http:// in LEASEHOLD_SERVER.
 
 The directory of a stopped node is checked for damage as it is when the node starts. A snapshot
 that cannot be decoded is marked as DAMAGED in the output, with exit code 0. Any other damage
@@ -117,6 +118,9 @@ func (in inspection) hasDamagedSnapshot() bool {
 
 // runningLog requests the log from a running node.
 func (p *program) runningLog(c *urfave.Context, address string, f *inspectFlags) (wire.Log, error) {
+	if slices.Contains(splitList(p.env(serversVariable)), "http://"+address) {
+		address = "http://" + address
+	}
 	cfg := client.Config{Servers: []string{address}}
 	if err := p.addCredentials(c, &f.credentials, &cfg); err != nil {
 		return wire.Log{}, err

@@ -81,7 +81,7 @@ func (p *program) printMembers(ctx context.Context, cl *client.API, cluster wire
 	if note := levelNote(cluster, nodes); note != "" {
 		t.row(note)
 	}
-	for _, remark := range securityWarnings(nodes) {
+	for _, remark := range differentKeys(nodes) {
 		t.row(remark)
 	}
 	return t.flush()

@@ -68,9 +68,12 @@ func startAsync(t *testing.T, data, address string, flags ...string) *server {
 	s := &server{data: data, address: address, cancel: cancel, ended: make(chan struct{})}
 	s.calls = sync.OnceValues(func() (*client.API, error) { return client.NewAPI(client.Config{Servers: []string{address}}) })
 	args := append([]string{
-		"leasehold", "serve", "--id", "n1", "--address", address, "--data", data, "--cluster", "n1=" + address,
+		"leasehold", "serve", "--id", "n1", "--address", address, "--data", data,
 		"--heartbeat-timeout", "50ms", "--election-timeout", "50ms",
 	}, flags...)
+	if !slices.Contains(flags, "--cluster") {
+		args = append(args, "--cluster", "n1="+address)
+	}
 	ownsPort := strings.HasPrefix(address, "127.0.0.1:") && !acceptsConnections(address)
 	go func() {
 		defer close(s.ended)

@@ -113,18 +113,35 @@ func leastMemory(sources ...memlimit.Provider) int64 {
 	return int64(min(least, math.MaxInt64))
 }
 
-// memoryPerStateByte is the ratio of a node's memory to its default quota. A follower that installs
-// a snapshot holds the state three times: the old state, the snapshot and the new state. The rest is
-// for caches, connections and garbage.
-const memoryPerStateByte = 5
+// A node needs memoryPerStateByte times its quota, plus baseMemory for its connections, caches and garbage.
+// A follower that installs a snapshot holds the state three times: the old state, the snapshot and the
+// new state. minQuota keeps a node usable on a machine that has hardly more than baseMemory.
+const (
+	memoryPerStateByte = 5
+	baseMemory         = 200_000_000
+	minQuota           = 8_000_000
+)
 
 // defaultQuota returns the default of --max-state-bytes, or 0 if the available memory is unknown.
 func defaultQuota(env func(string) string) int64 {
-	sources := []memlimit.Provider{memlimit.FromCgroup, memlimit.FromSystem}
+	var heapLimit int64
 	if limit := debug.SetMemoryLimit(-1); env("GOMEMLIMIT") != "" && limit < math.MaxInt64 {
-		sources = append(sources, memlimit.Limit(uint64(limit))) // the runtime has parsed the variable
+		heapLimit = limit // the runtime has parsed the variable
 	}
-	return leastMemory(sources...) / memoryPerStateByte
+	return quotaFor(leastMemory(memlimit.FromCgroup, memlimit.FromSystem), heapLimit)
+}
+
+// quotaFor returns the quota that fits into the machine's memory and into GOMEMLIMIT, each of which is
+// 0 if it is unknown. The operator has already subtracted baseMemory from GOMEMLIMIT.
+func quotaFor(memory, heapLimit int64) int64 {
+	if memory == 0 {
+		return heapLimit / memoryPerStateByte
+	}
+	quota := max((memory-baseMemory)/memoryPerStateByte, minQuota)
+	if heapLimit == 0 {
+		return quota
+	}
+	return min(quota, heapLimit/memoryPerStateByte)
 }
 
 // socketVariable names the socket on which systemd expects notifications from a service of

@@ -97,6 +97,27 @@ func TestDefaultQuota_FollowsGOMEMLIMIT(t *testing.T) {
 	}
 }
 
+func TestDefaultQuota_LeavesRoomForTheRestOfTheNode(t *testing.T) {
+	const mb = 1_000_000
+	for _, c := range []struct{ memory, heapLimit, want int64 }{
+		{memory: 1000 * mb, want: 160 * mb},
+		{memory: 210 * mb, want: minQuota},
+		{memory: 100 * mb, want: minQuota},
+		{memory: 1000 * mb, heapLimit: 500 * mb, want: 100 * mb},
+		{memory: 1000 * mb, heapLimit: 900 * mb, want: 160 * mb},
+		{heapLimit: 500 * mb, want: 100 * mb},
+		{},
+	} {
+		if got := quotaFor(c.memory, c.heapLimit); got != c.want {
+			t.Errorf("%+v: the quota is %d", c, got)
+		}
+	}
+	memory := leastMemory(memlimit.FromCgroup, memlimit.FromSystem)
+	if got := defaultQuota(onlyServers("")); got > minQuota && 5*got+200*mb > memory {
+		t.Errorf("the default quota of %d bytes needs more than the %d bytes of this machine", got, memory)
+	}
+}
+
 func TestGCPercent_FallsAsConnectionsGrow(t *testing.T) {
 	for goroutines, want := range map[int]int{1: 400, 2500: 400, 5000: 200, 10_000: 100, 13_000: 50, 100_000: 50} {
 		if got := gcPercent(goroutines); got != want {

@@ -163,7 +163,7 @@ func TestServe_FirstStartCannotListen_StartsElsewhere(t *testing.T) {
 	}
 	defer l.Close()
 	for _, wrong := range []string{l.Addr().String(), "203.0.113.1:8001"} { // the first is in use, and the second is not local
-		startAsync(t, path, wrong).expectFailure(t, exitError, "cannot listen on "+wrong)
+		startAsync(t, path, wrong, "--insecure").expectFailure(t, exitError, "cannot listen on "+wrong)
 	}
 	s := start(t, path, right)
 	s.acquire(t, "jobs/a")

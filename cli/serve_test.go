@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -37,7 +36,7 @@ const threeNodes = " --cluster n3=10.0.0.3:8001,n1=10.0.0.1:8001,n2=10.0.0.2:800
 // The defaults match the documentation. --bind is empty by default, which means the node's address,
 // and the --cluster list does not have to be sorted.
 func TestServe_Defaults(t *testing.T) {
-	f, err := parseServe(t, "--id n1 --address 10.0.0.1:8001 --data d"+threeNodes)
+	f, err := parseServe(t, "--id n1 --address 10.0.0.1:8001 --data d --insecure"+threeNodes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,31 +66,17 @@ func TestServe_EveryFlagIsRead(t *testing.T) {
 	}
 }
 
-func TestServe_RepeatedList_WarnsOfTheIgnoredNodes(t *testing.T) {
-	t.Parallel()
-	a, b := unusedAddress(t), unusedAddress(t)
-	for line, want := range map[string]string{
-		"--join " + a + " --join " + b:           "only the last --join counts, so this node ignores " + a + ":",
-		"--join " + a + " --join " + b + "," + a: "",
-		"--max-waiters 1 --max-waiters 2":        "",
-	} {
-		s := startAsync(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), strings.Fields(line)...)
-		s.until(t, "it listens", func() bool { return acceptsConnections(s.address) })
-		s.stop(t)
-		log := s.stderr.String()
-		if got := strings.Count(log, "only the last"); got != min(len(want), 1) || !strings.Contains(log, want) {
-			t.Errorf("serve %s logged %d warnings about repeated flags, want only %q:\n%s", line, got, want, log)
-		}
-	}
-	_, err := parseServe(t, "--id n1 --address h:1 --data d --cluster n1=h:1 --cluster n2=h:2")
-	if want := "only the last --cluster counts, so this node ignores n1=h:1:"; err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("with one --cluster for each node, the error is %v, want it to contain %q", err, want)
+func TestServe_RepeatedListsAddUp(t *testing.T) {
+	f, err := parseServe(t, "--id n1 --address h:1 --data d --insecure --cluster n2=h:2 --cluster n1=h:1,n2=h:2 --join a:1,b:1 --join c:1 --join a:1")
+	members, join := []cluster.Peer{{ID: "n2", Address: "h:2"}, {ID: "n1", Address: "h:1"}}, []string{"a:1", "b:1", "c:1"}
+	if err != nil || !reflect.DeepEqual(f.members, members) || !reflect.DeepEqual(f.join, join) {
+		t.Errorf("got --cluster %v, --join %v and the error %v; want %v and %v", f.members, f.join, err, members, join)
 	}
 }
 
 func TestServe_FastFailoverIsOnUnlessTurnedOff(t *testing.T) {
 	for flag, want := range map[string]bool{"": true, "--fast-failover=false": false} {
-		f, err := parseServe(t, "--id n1 --address h:1 --data d "+flag)
+		f, err := parseServe(t, "--id n1 --address localhost:1 --data d "+flag)
 		if got := f.config(nil).FastFailover; err != nil || got != want {
 			t.Errorf("with %q fast failover is %v, %v; want %v", flag, got, err, want)
 		}
@@ -121,6 +106,7 @@ func TestServe_UsageErrors(t *testing.T) {
 		{own + "--cluster n1=10.0.0.1:8001,n2=h", `the address of node n2 is "h", but must be HOST:PORT`},
 		{own + "--cluster n1=10.0.0.1:8001,n1=h:1", "the cluster list names n1 twice: at 10.0.0.1:8001 and at h:1"},
 		{own + "--cluster n1=10.0.0.1:8001,n2=10.0.0.1:8001", "the cluster list gives 10.0.0.1:8001 to two nodes: n1 and n2"},
+		{own + "--cluster n1=10.0.0.1:8001 --cluster n1=h:1", "the cluster list names n1 twice: at 10.0.0.1:8001 and at h:1"},
 		{own + "--cluster n2=h:2,n3=h:3", "the cluster list does not contain this node (n1): n2=h:2,n3=h:3"},
 		{own + "--cluster m1=10.0.0.1:8001,n2=h:2 --join h:2", "the cluster list gives 10.0.0.1:8001 to m1, but this node is n1"},
 		{own + "--cluster n1=h:1,n2=h:2", "the cluster list gives n1 the address h:1, but the node was started with 10.0.0.1:8001"},
@@ -166,10 +152,11 @@ func TestBindWarning_OnlyIfRemotePeersCannotReachTheNode(t *testing.T) {
 	}
 }
 
-// A node that other machines can reach warns unless it has both TLS and API keys, or runs with
-// --insecure.
-func TestServe_WarnsIfReachableWithoutTLSOrKeys(t *testing.T) {
-	for line, warns := range map[string]bool{
+func TestServe_ReachableNodeNeedsTLSAndKeysOrInsecure(t *testing.T) {
+	for line, isRefused := range map[string]bool{
+		"--address 10.0.0.1:8001 --insecure=false":                             true,
+		"--address localhost.example:8001":                                     true,
+		"--address 127.0.0.1:8001 --bind [::]:8001":                            true,
 		"--address 127.0.0.1:8001":                                             false,
 		"--address localhost:8001":                                             false,
 		"--address [::1]:8001 --bind 127.0.0.7:8001":                           false,
@@ -183,12 +170,9 @@ func TestServe_WarnsIfReachableWithoutTLSOrKeys(t *testing.T) {
 		"--address 10.0.0.1:8001 --tls-cert c --tls-key k --tls-ca a --keys k": false,
 		"--address 127.0.0.1:8001 --bind 10.0.0.1:8001":                        true,
 	} {
-		f, err := parseServe(t, "--id n1 --data d "+line)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := f.exposure(); (got != "") != warns {
-			t.Errorf("%s: the warning is %q; want a warning: %v", line, got, warns)
+		_, err := parseServe(t, "--id n1 --data d "+line)
+		if (err != nil) != isRefused || isRefused && (exitCode(err) != exitUsage || !strings.Contains(err.Error(), "--insecure")) {
+			t.Errorf("%s: the error is %v; want a usage error that names --insecure: %v", line, err, isRefused)
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (p *program) snapshotSave(c *urfave.Context, f *snapshotSaveFlags) error {
 		if f.stale || c.IsSet("server") {
 			return usagef(c, "--data cannot be combined with --server or --stale, because it contacts no server")
 		}
-		state, err := stateOnDisk(c, f)
+		state, err := stateOnDisk(f)
 		if err != nil {
 			return err
 		}
@@ -144,10 +144,7 @@ func (p *program) snapshotSave(c *urfave.Context, f *snapshotSaveFlags) error {
 }
 
 // stateOnDisk returns the state in --data, provided that it belongs to the cluster in --cluster-id.
-func stateOnDisk(c *urfave.Context, f *snapshotSaveFlags) (*lease.Snapshot, error) {
-	if err := checkClusterID(c); err != nil {
-		return nil, err
-	}
+func stateOnDisk(f *snapshotSaveFlags) (*lease.Snapshot, error) {
 	state, err := cluster.BackupOf(f.data)
 	if err != nil {
 		return nil, err

@@ -171,7 +171,7 @@ func (p *program) printNodes(nodes []node, notes []string) error {
 		}
 		notes = append(notes, labNotes(s)...)
 	}
-	for _, note := range slices.Concat(slices.Compact(notes), otherClusters(nodes), securityWarnings(nodes), replacedLeaders(nodes)) {
+	for _, note := range slices.Concat(slices.Compact(notes), otherClusters(nodes), differentKeys(nodes), replacedLeaders(nodes)) {
 		t.row(note)
 	}
 	return t.flush()

@@ -180,10 +180,8 @@ func latestLeader(nodes []node) string {
 	return leader
 }
 
-// securityWarnings returns the nodes' own warnings about missing TLS or API keys. It also reports each
-// node whose keys file differs from the first node's, because clients could be locked out after a
-// leader change.
-func securityWarnings(nodes []node) (remarks []string) {
+// differentKeys reports each node whose keys file differs from the first node's.
+func differentKeys(nodes []node) (remarks []string) {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.err != nil })
 	name := func(n node) string {
 		if n.status.Keys == "" {
@@ -192,13 +190,15 @@ func securityWarnings(nodes []node) (remarks []string) {
 		return "the keys " + n.status.Keys
 	}
 	for _, n := range nodes {
-		if n.status.Warning != "" {
-			remarks = append(remarks, n.ID+": "+n.status.Warning)
+		if n.status.Keys == nodes[0].status.Keys {
+			continue
 		}
-		if n.status.Keys != nodes[0].status.Keys {
-			remarks = append(remarks, fmt.Sprintf("%s has %s, but %s has %s: give every node the same --keys file. Otherwise clients may be locked out after a leader change, and without TLS, Raft connections are not authenticated",
-				nodes[0].ID, name(nodes[0]), n.ID, name(n)))
+		risk := "clients may be locked out after a leader change, and without TLS, Raft connections are not authenticated"
+		if n.status.Keys == "" || nodes[0].status.Keys == "" {
+			risk = "a node without keys serves all data to everyone, and lets everyone write while it is the leader"
 		}
+		remarks = append(remarks, fmt.Sprintf("%s has %s, but %s has %s: give every node the same --keys file. Otherwise %s",
+			nodes[0].ID, name(nodes[0]), n.ID, name(n), risk))
 	}
 	return remarks
 }

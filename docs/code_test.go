@@ -40,7 +40,7 @@ var pages = map[string]string{
 
 // imported are the packages that a block may use without an import.
 var imported = []string{
-	"context", "database/sql", "errors", "log", "net/http", "os", "os/signal", "syscall", "testing", "testing/synctest", "time",
+	"context", "crypto/tls", "crypto/x509", "database/sql", "errors", "log", "net/http", "os", "os/signal", "syscall", "testing", "testing/synctest", "time",
 	"leasehold/client", "leasehold/client/clienttest", "leasehold/examples/nodes", "leasehold/fence", "leasehold/fence/sqlfence", "leasehold/httpapi/wire",
 }
 

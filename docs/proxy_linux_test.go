@@ -42,20 +42,16 @@ func TestOperationsPage_ReverseProxy(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			d := deploy(t, haproxy, program, false)
+			d := deploy(t, haproxy, program, true)
 			proxy := d.startProxy(t)
 			d.awaitRouting(t, proxy)
 			tc.check(t, d, proxy)
 		})
 	}
-	t.Run("the nodes use TLS", func(t *testing.T) {
+	t.Run("the nodes have no TLS", func(t *testing.T) {
 		t.Parallel()
-		options := regexp.MustCompile("add `(.*)` to the `default-server` line").FindStringSubmatch(proxyConfig(t))
-		if options == nil {
-			t.Fatal("deploy/haproxy.cfg does not say what nodes with TLS need")
-		}
-		d := deploy(t, haproxy, program, true)
-		d.awaitRouting(t, d.startProxy(t, "  default-server", "  default-server "+options[1]))
+		d := deploy(t, haproxy, program, false)
+		d.awaitRouting(t, d.startProxy(t, "default-server ssl", "#"))
 	})
 }
 

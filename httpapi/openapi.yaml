@@ -2132,7 +2132,6 @@ components:
         faults: {type: array, items: {$ref: '#/components/schemas/Fault'}, description: 'The active faults, in lab mode.'}
         waiting: {type: string, description: One sentence that says what a starting node is waiting for.}
         keys: {type: string, description: "The first 8 hexadecimal digits of the SHA-256 hash of the node's key file, which should be the same on every node."}
-        warning: {type: string, description: One sentence that warns that the node is reachable from the network without sufficient protection.}
     PeerStatus:
       type: object
       required: [id, address, reachable, last_heard_ms]

@@ -49,7 +49,7 @@ compare() {
 # unknown COMMIT: copies those lines "NAME: CHANGE" whose name is not accepted for the commit.
 unknown() {
   awk -v commit="$1" '
-    FILENAME != "-" { if ($1 == commit) known[$2 ":"] = 1; next }
+    FILENAME != "-" { if ($1 == commit || $1 == "*") known[$2 ":"] = 1; next }
     !($1 in known)' scripts/apidiff-known.txt -
 }
 

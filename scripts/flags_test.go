@@ -37,6 +37,12 @@ func (c *cluster) withFlags(t *testing.T, flags string, args ...string) result {
 	return c.run(t, "env", append([]string{"LEASEHOLD_SERVE_FLAGS=" + flags, "./cluster.sh"}, args...)...)
 }
 
+func TestCluster_ListInTheFlagsReplacesTheDefaultList(t *testing.T) {
+	c := newCluster(t)
+	// Together with the default list, this list would name n2 twice.
+	c.withFlags(t, "--cluster n2=127.0.0.1:1", "start").expect(t, 1, "the cluster list does not contain this node")
+}
+
 func TestCluster_KeepsTheFlagsOfEachNodeUntilItIsStopped(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")

@@ -38,8 +38,6 @@ type Status struct {
 	// Keys is the first 8 hex digits of the key file's SHA-256 hash. It is empty if the node
 	// requires no API key.
 	Keys string `json:"keys,omitempty"`
-	// Warning is set if the node is reachable from the network without sufficient protection.
-	Warning string `json:"warning,omitempty"`
 	// HeartbeatTimeoutMillis is how long a follower waits for its leader before it may start an
 	// election.
 	HeartbeatTimeoutMillis int64 `json:"heartbeat_timeout_ms"`

@@ -52,6 +52,8 @@ type Config struct {
 	Servers []string
 	// TLS verifies the certificates of the nodes. It is nil if the nodes do not use TLS.
 	TLS *tls.Config
+	// KeyRefusal, if set, says why API keys must not be sent to the nodes.
+	KeyRefusal error
 	// Dial connects to a node. It must give up after a few seconds.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// HostNames holds the names that browsers may use, besides IP addresses and localhost.
@@ -101,6 +103,9 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := readBody(w, r)
 	if err == nil {
 		err = g.checkBrowser(r)
+	}
+	if err == nil && g.cfg.KeyRefusal != nil && keyOf(r).isPresent() {
+		err = refusef(http.StatusForbidden, "forbidden", "the gateway must be restarted with other flags before it can pass API keys on: %v", g.cfg.KeyRefusal)
 	}
 	if err == nil {
 		err = g.route(w, r, body)
@@ -170,7 +175,7 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 	target.Path, _ = url.PathUnescape(path)
 	isLab := slices.ContainsFunc(labPaths, func(lab string) bool { return strings.HasPrefix(target.Path, lab) })
 	if isLab && !g.cfg.Lab {
-		return refusef(http.StatusForbidden, "forbidden", "the gateway does not listen on a loopback address, so it refuses the lab routes; to allow them, start it with --allow-lab")
+		return refusef(http.StatusForbidden, "forbidden", "other machines may reach this gateway, so it refuses the lab routes; to allow them, start it with --allow-lab")
 	}
 	ctx, stop, err := whileConnected(r, target.Path, body)
 	if err != nil {

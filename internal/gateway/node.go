@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -103,6 +104,11 @@ type apiKey struct{ header, authorization string }
 
 func keyOf(r *http.Request) apiKey {
 	return apiKey{r.Header.Get(wire.KeyHeader), r.Header.Get("Authorization")}
+}
+
+// isPresent reports whether a node would find a key. Any other authorization is meant for a proxy.
+func (k apiKey) isPresent() bool {
+	return k.header != "" || strings.HasPrefix(strings.ToLower(k.authorization), "bearer ")
 }
 
 func statusRequest(ctx context.Context, key apiKey) *http.Request {

@@ -31,7 +31,6 @@
  * @property {Fault[]} [faults] Oldest first.
  * @property {string} [waiting]
  * @property {string} [keys]
- * @property {string} [warning]
  */
 
 /**

@@ -152,7 +152,6 @@ export function notices(app) {
     run && route.view !== run.scenario.view &&
       [`The scenario “${run.scenario.name}” is still running. `, h('a', { href: formatRoute(run.scenario.view) }, 'Return to it'), '.'],
     diverged && `The nodes have different states at index ${diverged.applied_index}. This is a bug or a damaged disk.`,
-    (api.gateway ? statuses.find((status) => status.warning) : home)?.warning,
     ...statuses.map((status) => status.waiting && status.uptime_ms > 3000 && `${status.id} is not ready: ${status.waiting}`),
   ].filter(Boolean);
   return lines.length > 0 && h('aside.notices', { 'aria-label': 'Notices' }, lines.map((line) => h('p', null, line)));

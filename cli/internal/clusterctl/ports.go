@@ -18,15 +18,10 @@ import (
 // This file keeps apart the clusters that share a machine, for example those of several students.
 
 // Servers holds the addresses for a command that names no server.
-//
-// Another local cluster may be listening there. That is an error if it has taken the ports of the user's
-// own cluster and belongs to someone else. Otherwise it may be intended, and causes a warning.
 type Servers struct {
 	Addresses []string
-	Warning   string
-	Err       error
-	// PortWarning says why the addresses do not follow LEASEHOLD_BASE_PORT. It is empty if they do.
-	PortWarning string
+	// Err is set if the addresses may lead to another cluster than the user means, and must not be used.
+	Err error
 	// Advice says what to do if none of the addresses responds.
 	Advice string
 	// RefusalAdvice says what to do if a node responds but cannot serve. It is empty without a local cluster.
@@ -49,6 +44,20 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 		c.dir = dir
 		found, _ = c.readSize() // an unrelated file with that name must not keep a command from working
 	}
+	if !found {
+		s.Advice = fmt.Sprintf(`the default servers were tried; if no cluster is running, start one with "%s"`, c.command("start"))
+		c.nodes = firstNodes(3)
+		if s.Err = c.readBasePort(); s.Err != nil {
+			return s
+		}
+	}
+	s.Addresses = c.addresses(c.nodes)
+	isNamed := c.Getenv(directoryVariable) != ""
+	if isNamed && !found {
+		s.Err = failf(`there is no cluster in %q, which LEASEHOLD_CLUSTER_DIR names. Correct the variable, or start that cluster with "%s".`,
+			cmp.Or(c.dir, c.Getenv(directoryVariable)), c.command("start"))
+		return s
+	}
 	if found {
 		s.Advice = fmt.Sprintf(`no node of the cluster in %s served the request in time; to see why, run "%s"`, c.dir, c.command("status"))
 		s.RefusalAdvice = fmt.Sprintf(`to see the nodes and the faults of the cluster, run "%s"`, c.command("status"))
@@ -56,44 +65,33 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 			s.ElectionAdvice = fmt.Sprintf(`in manual mode, only "%s" starts an election; `, c.command("timeout NODE"))
 		}
 		if given := c.Getenv(basePortVariable); given != "" && given != strconv.Itoa(c.basePort) {
-			s.PortWarning = fmt.Sprintf("LEASEHOLD_BASE_PORT=%s is ignored, because the cluster in %q has the base port %d. Unset the variable, or select another cluster with LEASEHOLD_CLUSTER_DIR or --server.",
+			s.Err = failf("LEASEHOLD_BASE_PORT is %s, but the cluster in %q has the base port %d. Unset the variable, or select another cluster with LEASEHOLD_CLUSTER_DIR or --server.",
 				given, c.dir, c.basePort)
-		}
-	} else {
-		s.Advice = fmt.Sprintf(`the default servers were tried; if no cluster is running, start one with "%s"`, c.command("start"))
-		c.nodes = firstNodes(3)
-		if err := c.readBasePort(); err != nil {
-			c.basePort = defaultBasePort
-			s.PortWarning = fmt.Sprintf("%v. This command uses %d instead.", err, c.basePort)
+			return s
 		}
 	}
-	s.Addresses = c.addresses(c.nodes)
 	recorded := len(c.recordedProcesses(c.nodes))
 	if found && recorded == len(c.nodes) {
 		return s // searching all processes takes time
 	}
 	others := machine()
-	if found && recorded == 0 && !slices.ContainsFunc(others, c.owns) {
+	isStopped := found && recorded == 0 && !slices.ContainsFunc(others, c.owns)
+	if isStopped {
 		s.Advice = fmt.Sprintf(`the nodes of the cluster in %s are not running; start them with "%s"`, c.dir, c.command("start"))
 	}
+	const remedy = "To use that address on purpose, set LEASEHOLD_SERVER or --server."
 	for _, address := range s.Addresses {
 		i := slices.IndexFunc(others, func(p nodeProcess) bool { return p.isLocal() && !c.owns(p) && p.listensOn(address) })
-		if i < 0 {
-			continue
+		switch {
+		case i >= 0 && others[i].OtherUser != "":
+			s.Err = failf("%s belongs to the cluster of user %s. %s", address, others[i].OtherUser, remedy)
+		case i >= 0 && found:
+			s.Err = failf("%s belongs to the cluster in %q, not to the cluster in %q. %s", address, filepath.Dir(others[i].data), c.dir, remedy)
+		case isNamed && isStopped && listening(address):
+			s.Err = failf("the cluster in %q is not running, and another program listens on %s. %s", c.dir, address, remedy)
 		}
-		const remedy = "To use that cluster on purpose, set LEASEHOLD_SERVER or --server."
-		switch p := others[i]; {
-		case p.OtherUser != "" && found:
-			s.Err = failf("%s, an address of your cluster in %s, now belongs to the cluster of user %s. %s", address, c.dir, p.OtherUser, remedy)
-			return s
-		case s.Warning != "":
-		case p.OtherUser != "":
-			s.Warning = fmt.Sprintf("%s belongs to the cluster of user %s. %s", address, p.OtherUser, remedy)
-		case found:
-			s.Warning = fmt.Sprintf("%s belongs to the cluster in %q, not to the cluster in %q. %s", address, filepath.Dir(p.data), c.dir, remedy)
-		case c.Getenv(directoryVariable) != "" && p.hasClusterDirectory():
-			s.Warning = fmt.Sprintf("LEASEHOLD_CLUSTER_DIR is ignored, because there is no cluster in %q, so this command uses the cluster in %q. Correct the variable, or set LEASEHOLD_SERVER or --server.",
-				cmp.Or(c.dir, c.Getenv(directoryVariable)), filepath.Dir(p.data))
+		if s.Err != nil {
+			break
 		}
 	}
 	return s

@@ -1,6 +1,7 @@
 package clusterctl
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -33,8 +34,8 @@ func TestPorts_BelongOnlyToNodesInThisNetworkNamespace(t *testing.T) {
 				id:   "n1", address: c.address("n1"), flags: flagList{"--lab", "--lab-control", "script"},
 			}}
 			want := namespaces == 0
-			if err := c.defaultServers(func() []nodeProcess { return machine }).Err; (err != nil) != want {
-				t.Errorf("the default servers have the error %v; want an error: %v", err, want)
+			if err := c.defaultServers(func() []nodeProcess { return machine }).Err; strings.Contains(fmt.Sprint(err), "alice") != want {
+				t.Errorf("the default servers have the error %v; want it to name alice: %v", err, want)
 			}
 			if got := c.withSurvivors(nodeList{"n2"}, machine); got.has("n1") != want {
 				t.Errorf("a new cluster needs the ports of %s; want the port of n1: %v", got, want)

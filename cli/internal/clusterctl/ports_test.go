@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -49,9 +50,10 @@ func TestDefaultServers_KeepTheClustersOfOneMachineApart(t *testing.T) {
 		return []nodeProcess{{Info: process.Info{OtherUser: user}, id: "n1", address: taken.address("n1"), data: "/elsewhere/n1", flags: flags}}
 	}
 	for name, test := range map[string]struct {
-		size, basePort          string
-		machine                 []nodeProcess
-		addresses, warning, err string
+		size, basePort string
+		isNamed        bool // LEASEHOLD_CLUSTER_DIR is set
+		machine        []nodeProcess
+		addresses, err string
 	}{
 		"no cluster":                      {addresses: defaults},
 		"no cluster, but a base port":     {basePort: "8100", machine: node("alice", "--lab"), addresses: "[127.0.0.1:8101 127.0.0.1:8102 127.0.0.1:8103]"},
@@ -59,41 +61,34 @@ func TestDefaultServers_KeepTheClustersOfOneMachineApart(t *testing.T) {
 		"own cluster on other ports":      {size: "2 8100\nn1 n4\n", machine: node("alice", "--lab"), addresses: "[127.0.0.1:8101 127.0.0.1:8104]"},
 		"own cluster in another checkout": {basePort: base, machine: node("", "--lab"), addresses: onBase},
 		"a service":                       {size: "3 " + base, machine: node("leasehold"), addresses: onBase},
-		"only a classmate's cluster":      {basePort: base, machine: node("alice", "--lab"), addresses: onBase, warning: "cluster of user alice"},
-		"ports taken by another checkout": {size: "3 " + base, machine: node("", "--lab"), addresses: onBase, warning: "elsewhere"},
+		"only a classmate's cluster":      {basePort: base, machine: node("alice", "--lab"), addresses: onBase, err: "cluster of user alice"},
+		"ports taken by another checkout": {size: "3 " + base, machine: node("", "--lab"), addresses: onBase, err: "elsewhere"},
 		"ports taken by a classmate":      {size: "3 " + base, machine: node("alice", "--lab"), addresses: onBase, err: "cluster of user alice"},
 		"nobody listens":                  {size: "3 " + base, machine: silent, addresses: onBase},
 		"no cluster, and nobody listens":  {basePort: base, machine: silent, addresses: onBase},
+		"another base port":               {size: "3 " + base, basePort: "8100", addresses: onBase, err: "LEASEHOLD_BASE_PORT is 8100"},
+		"a named directory is empty":      {isNamed: true, addresses: defaults, err: "there is no cluster in"},
+		"a named cluster has stopped":     {isNamed: true, size: "3 " + base, addresses: onBase, err: "another program listens"},
 	} {
-		d := directory{dir: t.TempDir()}
+		root := t.TempDir()
+		t.Chdir(root)
+		d := directory{dir: filepath.Join(root, "data", "cluster")}
+		if err := os.MkdirAll(d.dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
 		if test.size != "" {
 			if err := d.write("size", test.size); err != nil {
 				t.Fatal(err)
 			}
 		}
-		c := cluster{Options: Options{Getenv: func(name string) string {
-			return map[string]string{directoryVariable: d.dir, basePortVariable: test.basePort}[name]
-		}}}
-		got := c.defaultServers(func() []nodeProcess { return test.machine })
-		if fmt.Sprint(got.Addresses) != test.addresses ||
-			(got.Warning == "") != (test.warning == "") || !strings.Contains(got.Warning, test.warning) ||
-			(got.Err == nil) != (test.err == "") || !strings.Contains(fmt.Sprint(got.Err), test.err) {
-			t.Errorf("%s: got %+v, want the addresses %s, warning %q and error %q", name, got, test.addresses, test.warning, test.err)
+		env := map[string]string{basePortVariable: test.basePort}
+		if test.isNamed {
+			env[directoryVariable] = d.dir
 		}
-	}
-}
-
-func TestDefaultServers_DirectoryWithoutACluster_WarnsIfAnotherClusterListens(t *testing.T) {
-	other := clusterWithListener(t)
-	node := nodeProcess{id: "n1", address: other.address("n1"), data: other.path("n1")}
-	t.Chdir(t.TempDir()) // the default directory has no cluster either
-	for dir, want := range map[string]bool{"staging": true, "": false} {
-		c := cluster{Options: Options{Getenv: func(name string) string {
-			return map[string]string{directoryVariable: dir, basePortVariable: strconv.Itoa(other.basePort)}[name]
-		}}}
-		got := c.defaultServers(func() []nodeProcess { return []nodeProcess{node} })
-		if strings.Contains(got.Warning, directoryVariable+" is ignored") != want || got.Err != nil || got.Addresses[0] != node.address {
-			t.Errorf("with the directory %q, got %+v, want the address %s, no error, and a warning: %v", dir, got, node.address, want)
+		c := cluster{Options: Options{Getenv: func(name string) string { return env[name] }}}
+		got := c.defaultServers(func() []nodeProcess { return test.machine })
+		if fmt.Sprint(got.Addresses) != test.addresses || (got.Err == nil) != (test.err == "") || !strings.Contains(fmt.Sprint(got.Err), test.err) {
+			t.Errorf("%s: got %+v, want the addresses %s and the error %q", name, got, test.addresses, test.err)
 		}
 	}
 }

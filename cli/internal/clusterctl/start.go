@@ -262,6 +262,9 @@ func (c *cluster) launch(node string, procs processSet, split partition) error {
 		members = append(members, localcluster.Member{ID: id, Address: c.address(id)})
 	}
 	args := localcluster.ServeArgs(localcluster.Member{ID: node, Address: c.address(node)}, c.path(node), members)
+	if given := s.flags.value("cluster"); given != "" {
+		args[len(args)-1] = given // serve would add the user's list to this one
+	}
 	cmd := c.detached(c.binary, append(args, flags...)...)
 	cmd.Dir = s.workDir
 	cmd.Env = append(cmd.Env, CommandVariable+"="+s.command)
