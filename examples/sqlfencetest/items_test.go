@@ -267,7 +267,7 @@ func TestItems_UnknownKeyColumn_Fails(t *testing.T) {
 		}
 		// If SQLite read the unknown name as a string, this key would match every row.
 		named := sqlfence.Items[string]{Dialect: db.dialect, Table: "batch", Key: "batch_id"}
-		item := sqlfence.Item[string]{Key: "batch_id", Fence: 1}
+		item := sqlfence.Item[string]{Key: "batch_id", Fence: 1, ID: "a"}
 		if err := named.Complete(t.Context(), db, item); err == nil || errors.Is(err, sqlfence.ErrItemLost) {
 			t.Errorf("complete: %v, want an error of the database", err)
 		}

@@ -1,7 +1,9 @@
 package sqlfencetest
 
 import (
+	"encoding/json"
 	"errors"
+	"strings"
 	"testing"
 
 	"leasehold/fence/sqlfence"
@@ -16,31 +18,38 @@ func claimOne(t *testing.T, db database, items sqlfence.Items[int64], owner stri
 	return claimed[0]
 }
 
-// rebuilt returns the item as a program has it that stores or sends only the key and the fence.
-func rebuilt(item sqlfence.Item[int64]) sqlfence.Item[int64] {
-	return sqlfence.Item[int64]{Key: item.Key, Fence: item.Fence}
+// sent returns the item as another process receives it.
+func sent(t *testing.T, item sqlfence.Item[int64]) (received sqlfence.Item[int64]) {
+	t.Helper()
+	data, err := json.Marshal(item)
+	if err := errors.Join(err, json.Unmarshal(data, &received)); err != nil {
+		t.Fatal(err)
+	}
+	return received
 }
 
 func TestItems_ReusedKey_RefusesTheOldClaim(t *testing.T) {
 	for name, test := range map[string]struct {
-		randomFences, rebuild bool
-		oldOwner, newOwner    string
+		send               bool
+		oldOwner, newOwner string
 	}{
-		"another owner":               {oldOwner: "a", newOwner: "b"},
-		"empty owner":                 {oldOwner: "", newOwner: "b"},
-		"random fences, same owner":   {randomFences: true, oldOwner: "a", newOwner: "a"},
-		"random fences, rebuilt item": {randomFences: true, rebuild: true, oldOwner: "a", newOwner: "b"},
+		"another owner": {oldOwner: "a", newOwner: "b"},
+		"same owner":    {oldOwner: "a", newOwner: "a"},
+		"empty owners":  {},
+		"sent item":     {send: true, oldOwner: "a", newOwner: "a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onEach(t, func(t *testing.T, db database) {
 				ctx, items := t.Context(), batches(t, db, 1)
-				items.RandomFences = test.randomFences
 				old := claimOne(t, db, items, test.oldOwner)
-				if test.rebuild {
-					old = rebuilt(old)
-				}
 				db.mustExec(t, `DELETE FROM batch`, `INSERT INTO batch (id) VALUES (1)`)
 				current := claimOne(t, db, items, test.newOwner)
+				if test.send {
+					old, current = sent(t, old), sent(t, current)
+				}
+				if old.Fence != 1 || current.Fence != 1 {
+					t.Errorf("the first claims of the two rows have the fences %d and %d, want 1", old.Fence, current.Fence)
+				}
 
 				_, err := items.Extend(ctx, db, old, hour)
 				for call, err := range map[string]error{"Extend": err, "Release": items.Release(ctx, db, old), "Complete": items.Complete(ctx, db, old)} {
@@ -52,40 +61,39 @@ func TestItems_ReusedKey_RefusesTheOldClaim(t *testing.T) {
 					t.Errorf("Complete with the current claim: %v", err)
 				}
 				lost, ok := errors.AsType[*sqlfence.ItemError](items.Complete(ctx, db, old))
-				if !ok || lost.Done && lost.Now == old.Fence {
-					t.Errorf("the old claim appears to have completed the new row: %v", lost)
+				if !ok || lost.Done || lost.Now != 0 {
+					t.Errorf("Complete with the old claim = %v, want it to report that the row no longer exists", lost)
 				}
 			})
 		})
 	}
 }
 
-func TestItems_RebuiltItem_Completes(t *testing.T) {
+// The error must not be ErrItemLost, after which a worker silently continues with the next item.
+func TestItems_ItemWithoutID_IsRefused(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		items := batches(t, db, 1)
-		item, err := items.Extend(t.Context(), db, rebuilt(claimOne(t, db, items, "a")), hour)
-		if err := errors.Join(err, items.Complete(t.Context(), db, item)); err != nil {
-			t.Fatal(err)
-		}
-		again, ok := errors.AsType[*sqlfence.ItemError](items.Complete(t.Context(), db, item))
-		if !ok || !again.Done || again.Now != item.Fence {
-			t.Errorf("a second Complete = %v, want it to report the first", again)
+		item := claimOne(t, db, items, "a")
+		err := items.Complete(t.Context(), db, sqlfence.Item[int64]{Key: item.Key, Fence: item.Fence})
+		if err == nil || errors.Is(err, sqlfence.ErrItemLost) || !strings.Contains(err.Error(), "Key, Fence and ID") {
+			t.Errorf("Complete with only the key and the fence = %v, want an error that names the fields to copy", err)
 		}
 	})
 }
 
-// Workers get the setting one by one, on a table that is in use.
-func TestItems_RandomFences_RiseAmongOtherWorkers(t *testing.T) {
+// Workers of earlier releases store only their name in the column owner, and may share the table.
+func TestItems_ClaimWithoutRandomID_CountsAndReplaces(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		items := batches(t, db, 1)
-		previous := claimOne(t, db, items, "a")
-		for _, items.RandomFences = range []bool{true, true, false, true} {
-			db.expire(t, 1)
-			next := claimOne(t, db, items, "a")
-			if next.Fence <= previous.Fence {
-				t.Fatalf("fence %d follows fence %d", next.Fence, previous.Fence)
-			}
-			previous = next
+		first := claimOne(t, db, items, "a")
+		db.mustExec(t, `UPDATE batch SET owner = 'a', fence = fence + 1`)
+		lost, ok := errors.AsType[*sqlfence.ItemError](items.Complete(t.Context(), db, first))
+		if !ok || lost.Now != 2 || lost.Owner != "a" {
+			t.Errorf("Complete with the replaced claim = %v, want it to report the claim of a with fence 2", lost)
+		}
+		db.expire(t, 1)
+		if third := claimOne(t, db, items, "a"); third.Fence != 3 {
+			t.Errorf("the third claim has fence %d, want 3", third.Fence)
 		}
 	})
 }

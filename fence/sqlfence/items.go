@@ -2,10 +2,11 @@ package sqlfence
 
 import (
 	"context"
+	"crypto/rand"
 	"database/sql"
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"strings"
 	"time"
 )
 
@@ -19,31 +20,23 @@ type Items[K any] struct {
 	Dialect Dialect
 	Table   string // "table" or "schema.table"; needs the columns of [Dialect.ItemColumns]
 	Key     string // name of a unique column that identifies a row
-	// RandomFences makes the fences of each row start at a random number instead of 1. Set it in
-	// every worker if a new row can get the key of a deleted row, as it does with SQLite's integer
-	// PRIMARY KEY. Otherwise a claim on the deleted row and a claim on the new row can have the
-	// same fence, and only their owners distinguish them. The old claim is then refused only if the
-	// owners differ and the caller passes the Item that Claim returned, which records the owner.
-	//
-	// The option needs no change to the table. Its disadvantage is that a fence does not show how
-	// often the row was claimed.
-	RandomFences bool
 }
 
-// Item is a claim on one row of an [Items] table.
+// Item is a claim on one row of an [Items] table. To store a claim or to send it to another process,
+// keep its Key, its Fence and its ID.
 type Item[K any] struct {
 	Key K
-	// Fence is the number of the claim: 1 for the first claim of this row, unless
-	// [Items.RandomFences] is set. It is not a lease token and cannot be compared with one.
+	// Fence is the number of the claim: 1 for the first claim of this row. It is not a lease token
+	// and cannot be compared with one.
 	Fence int64
+	// ID identifies the call of [Items.Claim] that made the claim, and is stored in the column owner.
+	// It consists of the owner's name, "#claim-" and a random text. Key and Fence alone do not
+	// identify a claim, because a new row can get the key of a deleted row, and counts from 1 again.
+	ID string
 	// Until is the time at which the worker must stop. It is measured on the local monotonic clock
 	// from before the claim was sent, so it passes before the database lets another worker claim
 	// the row.
 	Until time.Time
-
-	// owner distinguishes this claim from a claim with the same fence on a later row with the
-	// same key. It is null, and not compared, in an Item that the caller has built or decoded.
-	owner sql.NullString
 }
 
 // ErrItemLost means that a claim has ended: the row was claimed again, completed, released or
@@ -56,7 +49,7 @@ type ItemError struct {
 	Key   any
 	Fence int64  // fence of the claim that has ended
 	Now   int64  // current fence of the row, or 0 if the row no longer exists
-	Owner string // owner of the row's latest claim
+	Owner string // name of the owner of the row's latest claim
 	Done  bool   // whether the row has been completed
 }
 
@@ -89,12 +82,8 @@ var (
 	_ Querier = (*sql.Tx)(nil)
 )
 
-// A random fence is higher than any fence that was counted up from 1, and far enough below 2^53 to
-// be represented exactly as a JSON number.
-const (
-	minRandomFence   int64 = 1 << 32
-	randomFenceRange int64 = 1 << 52
-)
+// idSeparator separates the name of the owner from the random part of an [Item.ID].
+const idSeparator = "#claim-"
 
 // Claim claims up to limit rows that are not completed and have no unexpired claim. The new claims
 // last for ttl, measured on the database's clock. If no row is available, Claim returns no items
@@ -110,18 +99,15 @@ func (t Items[K]) Claim(ctx context.Context, q Querier, owner string, ttl time.D
 		return nil, fmt.Errorf("sqlfence: cannot claim %d items for %v: the limit must be at least 1 and the TTL at least 1ms", limit, ttl)
 	}
 	until := time.Now().Add(ttl)
-	args := []any{owner, millis(ttl), limit}
-	if t.RandomFences {
-		args = append(args, minRandomFence+rand.Int64N(randomFenceRange))
-	}
-	rows, err := q.QueryContext(ctx, t.claimStatement(), args...)
+	id := owner + idSeparator + rand.Text()
+	rows, err := q.QueryContext(ctx, t.claimStatement(), id, millis(ttl), limit)
 	if err != nil {
 		return nil, wrapRetryable(ctx, err)
 	}
 	defer rows.Close()
 	var items []Item[K]
 	for rows.Next() {
-		item := Item[K]{Until: until, owner: sql.NullString{String: owner, Valid: true}}
+		item := Item[K]{ID: id, Until: until}
 		if err := rows.Scan(&item.Key, &item.Fence); err != nil {
 			return nil, wrapRetryable(ctx, err)
 		}
@@ -185,7 +171,10 @@ func (t Items[K]) change(ctx context.Context, q Querier, item Item[K], set strin
 	if err := t.validate(); err != nil {
 		return err
 	}
-	result, err := q.ExecContext(ctx, t.updateStatement(set), append([]any{item.Key, item.Fence, item.owner}, args...)...)
+	if item.ID == "" {
+		return errors.New("sqlfence: the item has no ID; pass the Item that Claim returned, or copy its Key, Fence and ID")
+	}
+	result, err := q.ExecContext(ctx, t.updateStatement(set), append([]any{item.Key, item.Fence, item.ID}, args...)...)
 	if err != nil {
 		return wrapRetryable(ctx, err)
 	}
@@ -194,11 +183,13 @@ func (t Items[K]) change(ctx context.Context, q Querier, item Item[K], set strin
 		return err
 	}
 	e := &ItemError{Table: t.Table, Key: item.Key, Fence: item.Fence}
-	err = q.QueryRowContext(ctx, t.selectState(), item.Key).Scan(&e.Now, &e.Owner, &e.Done)
+	var latestID string
+	err = q.QueryRowContext(ctx, t.selectState(), item.Key).Scan(&e.Now, &latestID, &e.Done)
 	if err != nil && !isNoRows(ctx, err) {
 		return wrapRetryable(ctx, err)
 	}
-	if e.Now == item.Fence && item.owner.Valid && e.Owner != item.owner.String {
+	e.Owner, _, _ = strings.Cut(latestID, idSeparator)
+	if e.Now == item.Fence && latestID != item.ID {
 		// The claimed row was deleted, and this is a new row with the same key. Do not report its
 		// state, which the caller would mistake for the outcome of its own claim.
 		e.Now, e.Owner, e.Done = 0, "", false

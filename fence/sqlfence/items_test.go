@@ -22,8 +22,8 @@ func TestItems_Claim_ReturnsRowsAndErrors(t *testing.T) {
 	if err != nil || len(got) != 2 || got[0].Key != "x" || got[0].Fence != 3 || got[1].Key != "y" || got[1].Fence != 1 {
 		t.Errorf("Claim = %v, %v; want x with fence 3 and y with fence 1", got, err)
 	}
-	if args := s.calls[0].args; args[0].Value != "w1" || args[1].Value != int64(1500) || args[2].Value != int64(2) {
-		t.Errorf("the query has the arguments %v, want w1, 1500 and 2", args)
+	if args := s.calls[0].args; args[0].Value != got[0].ID || args[1].Value != int64(1500) || args[2].Value != int64(2) {
+		t.Errorf("the query has the arguments %v, want the items' ID, 1500 and 2", args)
 	}
 	if _, err := items.Claim(t.Context(), db, "w1", time.Second, 2); !errors.Is(err, sqlfence.ErrRetry) {
 		t.Errorf("a serialization failure: %v, want ErrRetry", err)
@@ -34,7 +34,7 @@ func TestItems_Claim_ReturnsRowsAndErrors(t *testing.T) {
 func TestItems_Extend_KeepsTheClaimAfterAnError(t *testing.T) {
 	broken := exchange{err: errors.New("connection reset")}
 	db, _ := play(t, broken, broken, exchange{n: 0}, exchange{})
-	claim := sqlfence.Item[string]{Key: "x", Fence: 3, Until: time.Now().Add(time.Hour)}
+	claim := sqlfence.Item[string]{Key: "x", Fence: 3, ID: "w1", Until: time.Now().Add(time.Hour)}
 	for _, ttl := range []time.Duration{0, 2 * time.Hour} {
 		if item, err := items.Extend(t.Context(), db, claim, ttl); err == nil || item != claim {
 			t.Errorf("extending for %v returned %+v, %v; want the unchanged item and an error", ttl, item, err)
@@ -53,7 +53,7 @@ func TestItems_Extend_KeepsTheClaimAfterAnError(t *testing.T) {
 // A driver may return the cause of the context, which can be the loss of another item.
 func TestItems_Extend_LossOfAnotherItem_KeepsTheClaim(t *testing.T) {
 	db, _ := play(t, exchange{err: fmt.Errorf("canceled: %w", &sqlfence.ItemError{Table: "batch", Key: "other"})})
-	claim := sqlfence.Item[string]{Key: "x", Fence: 3, Until: time.Now().Add(time.Hour)}
+	claim := sqlfence.Item[string]{Key: "x", Fence: 3, ID: "w1", Until: time.Now().Add(time.Hour)}
 	if item, err := items.Extend(t.Context(), db, claim, 2*time.Hour); err == nil || item != claim {
 		t.Errorf("extending returned %+v, %v; want the unchanged item and an error", item, err)
 	}
@@ -66,7 +66,7 @@ func TestItems_Complete_Canceled_ConcludesNothingFromTheCause(t *testing.T) {
 		for statement, before := range map[string][]exchange{"update": nil, "read": {{n: 0}}} {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			db, _ := play(t, append(before, exchange{err: cause, cancel: cancel})...)
-			err := items.Complete(ctx, db, sqlfence.Item[string]{Key: "x", Fence: 3})
+			err := items.Complete(ctx, db, sqlfence.Item[string]{Key: "x", Fence: 3, ID: "w1"})
 			if !errors.Is(err, cause) || errors.Is(err, sqlfence.ErrRetry) {
 				t.Errorf("canceled during the %s with %q: got %v, want only the cause", statement, cause, err)
 			}

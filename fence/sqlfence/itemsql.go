@@ -16,8 +16,8 @@ func (d Dialect) ItemColumns(table, key string) []string {
 	}
 	alter := "ALTER TABLE " + d.quote(table) + " ADD COLUMN "
 	return []string{
-		alter + "owner text NOT NULL DEFAULT ''",
-		alter + "lease_until " + timestamp, // null: not claimed
+		alter + "owner text NOT NULL DEFAULT ''", // the Item.ID of the latest claim
+		alter + "lease_until " + timestamp,       // null: not claimed
 		alter + "fence " + integer + " NOT NULL DEFAULT 0",
 		alter + "done_at " + timestamp, // null: not completed
 		// The partial index lets Claim skip completed rows without reading them.
@@ -53,8 +53,8 @@ func (d Dialect) expiryCutoff() string {
 	return d.statementTime()
 }
 
-// claimStatement returns the statement for Claim. Its arguments are the owner, the TTL in milliseconds, the
-// limit and, with RandomFences, the first fence.
+// claimStatement returns the statement for Claim. Its arguments are the ID of the claims, the TTL in
+// milliseconds and the limit.
 //
 // PostgreSQL skips rows that another claim or completion has locked, so claims do not wait for each
 // other. A WITH query selects the rows because it runs only once. A subquery in the WHERE clause
@@ -65,11 +65,7 @@ func (t Items[K]) claimStatement() string {
 	due := fmt.Sprintf(`SELECT %[1]s FROM %[2]s
   WHERE done_at IS NULL AND (lease_until IS NULL OR lease_until <= %[3]s)
   ORDER BY %[1]s LIMIT %[4]s`, key, table, d.expiryCutoff(), d.arg(3))
-	next := "item.fence + 1"
-	if t.RandomFences {
-		next = fmt.Sprintf("CASE WHEN item.fence < %d THEN CAST(%s AS bigint) ELSE %s END", minRandomFence, d.arg(4), next)
-	}
-	set := fmt.Sprintf("owner = %s, lease_until = %s, fence = %s", d.arg(1), d.timeAfter(2), next)
+	set := fmt.Sprintf("owner = %s, lease_until = %s, fence = item.fence + 1", d.arg(1), d.timeAfter(2))
 	if d == SQLite {
 		return fmt.Sprintf(`UPDATE %[2]s AS item SET %[4]s
 WHERE %[1]s IN (%[3]s)
@@ -82,12 +78,12 @@ RETURNING item.%[1]s, item.fence`, key, table, due, set)
 }
 
 // updateStatement returns a statement that updates a claimed row. The parameter change is an SQL
-// assignment. The first arguments of the statement are the key, the fence and the owner; a null
-// owner matches any owner. The statement does not match a row that was completed or released.
+// assignment. The first arguments of the statement are the key, the fence and the ID of the claim.
+// The statement does not match a row that was completed or released.
 func (t Items[K]) updateStatement(change string) string {
 	d := t.Dialect
 	return fmt.Sprintf(`UPDATE %s SET %s
-WHERE %s = %s AND fence = %s AND owner = COALESCE(%s, owner) AND done_at IS NULL AND lease_until IS NOT NULL`,
+WHERE %s = %s AND fence = %s AND owner = %s AND done_at IS NULL AND lease_until IS NOT NULL`,
 		d.quote(t.Table), change, d.quote(t.Key), d.arg(1), d.arg(2), d.arg(3))
 }
 
