@@ -74,7 +74,7 @@ func (all Leases) Context() context.Context {
 	return leasesContext{ctx, all, cancel}
 }
 
-// leasesContext checks the deadlines of its leases whenever Err is called, like [leaseContext].
+// leasesContext checks the deadlines of its leases whenever Err or Done is called, like [leaseContext].
 type leasesContext struct {
 	context.Context
 	leases Leases
@@ -86,6 +86,11 @@ func (c leasesContext) Err() error {
 		c.cancel(err)
 	}
 	return c.Context.Err()
+}
+
+func (c leasesContext) Done() <-chan struct{} {
+	_ = c.Err()
+	return c.Context.Done()
 }
 
 // err returns the error of the first lease that has ended, or nil if none has.

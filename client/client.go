@@ -19,6 +19,7 @@ type Client struct {
 	api     *API
 	holder  string
 	renewer *renewer
+	suspend suspendClock
 	// reporter passes background errors to Config.OnError.
 	reporter reporter
 	claims   claims
@@ -40,7 +41,7 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{api: api, holder: config.Holder, reporter: reporter{hook: config.OnError}, tasks: newTaskGroup()}
+	c := &Client{api: api, holder: config.Holder, reporter: reporter{hook: config.OnError}, tasks: newTaskGroup(), suspend: newSuspendClock()}
 	if c.holder == "" {
 		c.holder = NewHolder()
 	}

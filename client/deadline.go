@@ -42,6 +42,7 @@ type validity struct {
 	ttl       time.Duration // the TTL that the server reported last
 	index     uint64        // index of the log entry for which the server reported ttl
 	pending   ttlChange     // a change of the TTL whose outcome is unknown
+	suspend   suspendClock
 }
 
 // ttlChange is a new TTL and the time at which it was requested. A ttl of 0 means no change.
@@ -65,7 +66,7 @@ func (v *validity) requestTTL(ttl time.Duration, now time.Time) {
 	if open := v.pending; open.ttl > 0 {
 		// An earlier change is still pending, and the server may use either TTL. Merge the two
 		// changes: take the shorter TTL, and a start time that does not make the deadline later.
-		end := deadline(later(v.confirmed, open.at), open.ttl)
+		end := deadline(v.backdate(later(v.confirmed, open.at)), open.ttl)
 		ttl = min(ttl, open.ttl)
 		now = earlier(now, end.Add(margin(ttl)-ttl))
 	}
@@ -75,14 +76,18 @@ func (v *validity) requestTTL(ttl time.Duration, now time.Time) {
 // basis returns the start time and the TTL from which the deadline is computed. A pending change
 // counts only if it makes the deadline earlier.
 func (v *validity) basis() (from time.Time, ttl time.Duration) {
+	confirmed := v.backdate(v.confirmed)
 	if v.pending.ttl > 0 {
-		from = later(v.confirmed, v.pending.at)
-		if deadline(from, v.pending.ttl).Before(deadline(v.confirmed, v.ttl)) {
+		from = v.backdate(later(v.confirmed, v.pending.at))
+		if deadline(from, v.pending.ttl).Before(deadline(confirmed, v.ttl)) {
 			return from, v.pending.ttl
 		}
 	}
-	return v.confirmed, v.ttl
+	return confirmed, v.ttl
 }
+
+// backdate moves t back by the time for which the machine has been suspended since t; see suspend.go.
+func (v *validity) backdate(t time.Time) time.Time { return t.Add(-v.suspend.measured(t)) }
 
 func earlier(a, b time.Time) time.Time {
 	if a.Before(b) {

@@ -65,10 +65,13 @@
 // 5 %. If time synchronization may change the rate of a clock by more than that (slewing), set
 // [AcquireOptions.LockDelay], which delays the next grant after an expiry.
 //
-// A process can be paused between checking its lease and acting on it, and the monotonic clock that
-// measures the deadline stops while a machine is suspended. So send [Lease.Token] with every read
-// and write, and let the resource that the lease protects refuse older tokens. Package fence does that
-// for HTTP servers and SQL databases, and docs/use/fencing.md has the full rule.
+// On Linux, the time for which the machine is suspended counts toward the deadline. Elsewhere, a lease
+// whose renewal is overdue by the wall clock is uncertain until the next renewal is confirmed. Setting
+// the wall clock never ends a lease.
+//
+// A process can be paused between checking its lease and acting on it. So send [Lease.Token] with every
+// read and write, and let the resource that the lease protects refuse older tokens. Package fence does
+// that for HTTP servers and SQL databases, and docs/use/fencing.md has the full rule.
 //
 // # Retries and errors
 //

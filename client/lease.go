@@ -19,8 +19,8 @@ import (
 // A process can be paused for longer than the TTL at any point, even between a call of State and
 // the next statement. The only safe protection is therefore a resource that compares fencing
 // tokens. When the process resumes, however, the Lease notices immediately if its deadline has
-// passed: Err, State, Write, SetValue and the Err method of Context read the monotonic clock on
-// every call. Their result may still be outdated by the next statement.
+// passed: Err, State, Done, Write, SetValue and the methods Err and Done of Context read the clock
+// on every call. Their result may still be outdated by the next statement.
 //
 // The nil Lease that is returned with an error behaves like a lease that has ended with
 // [ErrNotAcquired], except that Token panics.
@@ -60,7 +60,7 @@ type Lease struct {
 func newLease(c *Client, values context.Context, g wire.Grant, ttl time.Duration, sent time.Time) *Lease {
 	l := &Lease{
 		client: c, name: g.Name, token: g.Token, generation: cmp.Or(g.Generation, g.Token), clusterID: g.ClusterID,
-		value: g.Value, validity: validity{confirmed: sent, ttl: ttl, index: g.Index}, changing: make(chan struct{}, 1), released: make(chan struct{}), schedule: schedule{heapIndex: -1},
+		value: g.Value, validity: validity{confirmed: sent, ttl: ttl, index: g.Index, suspend: c.suspend}, changing: make(chan struct{}, 1), released: make(chan struct{}), schedule: schedule{heapIndex: -1},
 	}
 	l.work = []*interruption.Record{{}}
 	values = interruption.NewContext(values, l.work[0])
@@ -114,7 +114,8 @@ func (l *Lease) Value() string {
 
 // Deadline returns when the lease will be lost unless a renewal is confirmed first. Each confirmed
 // renewal moves the deadline. The deadline is earlier than the time at which the server could
-// expire the lease and grant it to another holder.
+// expire the lease and grant it to another holder. A suspension of the machine can make the result
+// outdated, so call Deadline again instead of storing it.
 func (l *Lease) Deadline() time.Time { return deadline(l.basis()) }
 
 // Remaining returns the time left until [Lease.Deadline], or 0 once the lease has ended. Use it as
@@ -166,8 +167,8 @@ func (l *Lease) Done() <-chan struct{} { return l.Context().Done() }
 // inherits the values of the context that was passed to Acquire, but not the cancellation or
 // deadline.
 //
-// Its Err method reads the clock, so it reports the loss even immediately after a pause of the
-// process. A context derived from it ends a moment later, when a timer has fired.
+// Its methods Err and Done read the clock, so they report the loss even immediately after a pause of
+// the process. A context derived from it ends a moment later, when a timer has fired.
 func (l *Lease) Context() context.Context {
 	l = l.orNotAcquired()
 	l.mu.Lock()
@@ -175,8 +176,8 @@ func (l *Lease) Context() context.Context {
 	return leaseContext{l.ctx, l}
 }
 
-// leaseContext checks the deadline of its lease whenever Err is called. The renewer's timer may
-// fire late, especially after a pause of the process.
+// leaseContext checks the deadline of its lease whenever Err or Done is called. The renewer's timer
+// may fire late, especially after a pause of the process.
 type leaseContext struct {
 	context.Context
 	lease *Lease
@@ -185,6 +186,11 @@ type leaseContext struct {
 func (c leaseContext) Err() error {
 	_ = c.lease.Err()
 	return c.Context.Err()
+}
+
+func (c leaseContext) Done() <-chan struct{} {
+	_ = c.Err()
+	return c.Context.Done()
 }
 
 // Write writes a value of at most 4 KiB to a register. The server accepts the write only if the
@@ -263,7 +269,7 @@ func isLoss(err error) (*Error, bool) {
 // expire ends a lease whose deadline has passed.
 func (l *Lease) expire() {
 	l.mu.Lock()
-	ago, failed := time.Since(l.validity.confirmed), l.renewError
+	ago, failed := time.Since(l.validity.backdate(l.validity.confirmed)), l.renewError
 	l.mu.Unlock()
 	l.end(lostByTimeout(l.name, l.token, ago, failed))
 }

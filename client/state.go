@@ -13,7 +13,8 @@ const (
 	// Held means that the grant cannot have expired at the server yet.
 	Held State = iota
 	// Uncertain gives the same guarantee as Held, but a renewal is overdue. The lease will be lost
-	// soon unless a renewal is confirmed, so do not start new work.
+	// soon unless a renewal is confirmed, so do not start new work. On systems other than Linux, a
+	// lease is also Uncertain after a suspension of the machine, during which the grant may have expired.
 	Uncertain
 	// Lost means that the lease is permanently lost. Stop the work that it protects. Either the deadline
 	// has passed, or a renewal, a read, a list, an event or another acquire has shown that the grant has
@@ -52,7 +53,7 @@ func (l *Lease) stateLocked() State {
 		return Released
 	case l.endCause != nil:
 		return Lost
-	case !time.Now().Before(overdue(l.validity.basis())):
+	case l.untilOverdueLocked() <= 0:
 		return Uncertain
 	}
 	return Held
@@ -112,7 +113,10 @@ func (l *Lease) Changed() <-chan struct{} {
 	return l.notifier.changed
 }
 
-func (l *Lease) untilOverdueLocked() time.Duration { return time.Until(overdue(l.validity.basis())) }
+func (l *Lease) untilOverdueLocked() time.Duration {
+	from, ttl := l.validity.basis()
+	return time.Until(overdue(from, ttl)) - l.client.suspend.suspected(from)
+}
 
 // update calls change with the mutex held. Everything that can change the state goes through it.
 func (l *Lease) update(change func()) {
@@ -123,7 +127,7 @@ func (l *Lease) update(change func()) {
 	l.notifyLocked()
 }
 
-// notify is called by the timer of the stateNotifier.
+// notify is called by the timer of the stateNotifier, and by the renewer after a suspension.
 func (l *Lease) notify() {
 	_ = l.Err()
 	l.mu.Lock()

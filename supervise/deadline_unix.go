@@ -3,11 +3,13 @@
 package supervise
 
 import (
+	"cmp"
 	"fmt"
 	"syscall"
 	"time"
 
 	"leasehold/client"
+	"leasehold/internal/boottime"
 )
 
 // The lease is lost at the deadline D, which each renewal moves. Nothing may be alive
@@ -88,19 +90,17 @@ func (j *job) terminate(killAt time.Time) {
 }
 
 // sendDeadline tells the guard when to kill all, if that has changed.
-//
-// The lease's clock stops while the machine is suspended, and the guard's does not. A renewal that
-// is confirmed after a suspension may have been sent before it, so a suspension moves the guard's
-// deadline only from the second renewal on.
 func (j *job) sendDeadline() {
+	now := bootTime() // read first, so that a pause or a suspension makes the deadline earlier, not later
 	end := j.lease.Deadline()
 	if end.Equal(j.deadline) {
 		return
 	}
 	j.deadline = end
-	// In this order: a pause between the two makes the deadline earlier, not later.
-	now := MachineTime() + j.suspended
 	at := now + time.Until(end.Add(-j.lease.TTL()/guardShare))
 	j.order(orderUntil, int64(at))
-	j.suspended = suspendedTime()
 }
+
+// bootTime is the time in which the guard's deadlines are given. It keeps counting while this machine
+// is suspended, as the servers' clocks do. Outside Linux, it is the wall clock that MachineTime reads.
+func bootTime() time.Duration { return cmp.Or(boottime.Now(), MachineTime()) }

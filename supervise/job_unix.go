@@ -36,7 +36,6 @@ type job struct {
 	monitorGone chan struct{}  // closed when the monitor has ended
 	guard       int            // the process, 0 until it has reported
 	deadline    time.Time      // the last one that the guard was sent
-	suspended   time.Duration  // suspendedTime when that deadline was sent
 
 	grace time.Duration // how long other processes may outlive the command; see grace_unix.go
 

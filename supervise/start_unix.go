@@ -23,7 +23,7 @@ func startJob(l *client.Lease, command []string) (*job, error) {
 	questions, orders, reports := pipes[0], pipes[1], pipes[2]
 	j := &job{
 		lease: l, questions: questions.w, orders: orders.w, reportPipe: reports.r, monitorGone: make(chan struct{}),
-		status: syscall.WaitStatus(syscall.SIGKILL), suspended: suspendedTime(),
+		status: syscall.WaitStatus(syscall.SIGKILL),
 	}
 	j.monitor, err = helper(MonitorCommand, []*os.File{questions.r, orders.r, reports.w}, command)
 	if err == nil {
