@@ -120,7 +120,7 @@ func (w *worker) prepare(ctx context.Context) error {
 	const attempts = 10
 	var err error
 	for range attempts {
-		if err = w.acquire(ctx); err == nil {
+		if err = w.acquire(ctx, 0); err == nil {
 			return nil
 		}
 		if fatal := w.afterFailure(ctx, err); fatal != nil {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"leasehold/client"
-	"leasehold/httpapi/wire"
 	"leasehold/lease"
 )
 
@@ -26,14 +25,11 @@ const queueWait = 30 * time.Second
 // the next call resumes at the step that failed.
 func (w *worker) takeTurn(ctx context.Context) error {
 	if w.token == 0 {
-		if !w.maybeGranted { // otherwise reuse the request ID, which may be queued or granted
-			w.acquires++
-		}
-		var a wire.AcquireRequest
+		var wait time.Duration
 		if w.run.config.Work == WorkQueue {
-			a.WaitMillis = queueWait.Milliseconds()
+			wait = queueWait
 		}
-		if err := w.requestGrant(ctx, a); err != nil {
+		if err := w.acquire(ctx, wait); err != nil {
 			return err
 		}
 		w.turns = append(w.turns, turn{token: w.token, granted: time.Now()})

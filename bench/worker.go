@@ -24,7 +24,7 @@ type worker struct {
 	token    uint64      // token of the current grant, or 0
 	acquires int         // counter for request IDs
 	// maybeGranted is true if an acquire may have been granted although no response said so. The
-	// next acquire then reclaims the lease or, for a shared lease, reuses the request ID.
+	// next acquire then reuses the request ID, which may be queued or granted.
 	maybeGranted bool
 
 	done, failed atomic.Uint64 // completed operations and failed attempts, for the progress line
@@ -88,34 +88,30 @@ func (w *worker) operation(ctx context.Context) (bool, error) {
 }
 
 func (w *worker) attempt(ctx context.Context) error {
-	switch w.run.config.Work {
-	case WorkRenew:
-		if w.token == 0 { // the grant was lost after a failure
-			if err := w.acquire(ctx); err != nil {
-				return err
-			}
-		}
-		_, err := w.call(ctx, wire.RenewRequest{Name: w.name, Holder: w.holder, Token: w.token})
-		return err
-	case WorkQueue, WorkPoll:
+	if w.run.config.shared() {
 		return w.takeTurn(ctx)
 	}
-	if err := w.acquire(ctx); err != nil {
+	if w.token == 0 {
+		if err := w.acquire(ctx, 0); err != nil {
+			return err
+		}
+	}
+	if w.run.config.Work == WorkRenew {
+		_, err := w.call(ctx, wire.RenewRequest{Name: w.name, Holder: w.holder, Token: w.token})
 		return err
 	}
 	return w.release(ctx)
 }
 
-func (w *worker) acquire(ctx context.Context) error {
-	w.acquires++
-	return w.requestGrant(ctx, wire.AcquireRequest{Reclaim: w.maybeGranted})
-}
-
-// requestGrant sends an acquire and stores the token of the grant. It sets the name, holder, TTL
-// and request ID of a, and keeps the other fields.
-func (w *worker) requestGrant(ctx context.Context, a wire.AcquireRequest) error {
-	a.Name, a.Holder, a.TTLMillis = w.name, w.holder, w.run.config.TTL.Milliseconds()
-	a.RequestID = fmt.Sprintf("%s-%d", w.holder, w.acquires)
+// acquire sends an acquire that may wait for the given time, and stores the token of the grant.
+func (w *worker) acquire(ctx context.Context, wait time.Duration) error {
+	if !w.maybeGranted {
+		w.acquires++
+	}
+	a := wire.AcquireRequest{
+		Name: w.name, Holder: w.holder, RequestID: fmt.Sprintf("%s-%d", w.holder, w.acquires),
+		TTLMillis: w.run.config.TTL.Milliseconds(), WaitMillis: wait.Milliseconds(),
+	}
 	w.maybeGranted = true
 	token, err := w.call(ctx, a)
 	if err != nil {
@@ -145,8 +141,7 @@ func (w *worker) afterFailure(ctx context.Context, err error) error {
 	w.count(failed.code)
 	switch failed.status {
 	case http.StatusConflict, http.StatusGone:
-		// The grant has ended, or an earlier acquire was granted but its response was lost.
-		w.token, w.maybeGranted = 0, !w.run.config.shared()
+		w.token, w.maybeGranted = 0, false // the grant has ended, or the request was refused
 		return nil
 	case 0, http.StatusTemporaryRedirect, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		w.disconnect()

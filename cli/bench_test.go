@@ -99,9 +99,9 @@ func TestBench_LeaderMoves_FollowsIt(t *testing.T) {
 	}
 }
 
-// A lost response does not stop a client. The client counts the attempt as failed, and reclaims the
-// grant that the attempt may have created.
-func TestBench_LostResponses_ReclaimsTheGrant(t *testing.T) {
+// A lost response does not stop a client. The client counts the attempt as failed, and retries the
+// request, which finds the grant that the attempt may have created.
+func TestBench_LostResponses_RetriesTheRequest(t *testing.T) {
 	t.Parallel()
 	for _, work := range []string{"cycle", "renew", "poll"} {
 		node := newFakeNode()

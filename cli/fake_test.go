@@ -134,8 +134,12 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/v1/acquire":
 		var a wire.AcquireRequest
 		json.NewDecoder(r.Body).Decode(&a)
+		if a.Reclaim && a.ReclaimToken == 0 {
+			respond(w, 400, wire.Problem{Code: "invalid_argument", Detail: "reclaim_token is missing"})
+			return
+		}
 		n.applyAndRespond(w, lease.Acquire{
-			Name: a.Name, Holder: a.Holder, RequestID: a.RequestID, Value: a.Value, Reclaim: a.Reclaim,
+			Name: a.Name, Holder: a.Holder, RequestID: a.RequestID, Value: a.Value, Reclaim: a.Reclaim, ReclaimToken: a.ReclaimToken,
 			TTL: time.Duration(a.TTLMillis) * time.Millisecond,
 		})
 	case "/v1/renew":

@@ -125,14 +125,12 @@ func roundUp(d time.Duration) time.Duration {
 }
 
 // reclaim makes an acquire that replaces an older grant of the same holder. It sends the token of
-// that grant, so that a copy of the request that arrives late cannot end a newer grant. All steps
+// that grant, so that a copy of the request that arrives late cannot end a newer grant. Both steps
 // can use the same request ID, because the cluster does not record the ID of a refused request:
 //
 //  1. An ordinary acquire without a wait gets a free lease, or learns the token from the refusal.
 //  2. If the grant has the same holder, the acquire is sent again with that token. If the lease
 //     has another holder or is cooling (in its lock delay), the acquire waits as usual.
-//  3. A node of an older version rejects the token. The client then sends a reclaim without a
-//     token, which ends whichever grant the holder has when the request arrives.
 func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Duration, state *waitState) (wire.Grant, error) {
 	if a.Slots != 0 {
 		return api.reclaimSlot(ctx, a, wait, state)
@@ -141,7 +139,6 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	step := a
 	// The subtraction turns a valid wait into 0. An invalid wait remains, and the server rejects it.
 	step.Reclaim, step.WaitMillis = false, a.WaitMillis-waitMillis(wait)
-	var tried uint64     // the ReclaimToken that was sent last
 	attemptOpen := false // an attempt of some step may still take effect
 	for {
 		g, err := api.acquire(ctx, step, wait, state)
@@ -152,11 +149,8 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 		attemptOpen = attemptOpen || refusal.otherAttemptOpen
 		busy := is(err, ErrHeld) || is(err, ErrCooling) || is(err, ErrWaitTimeout)
 		switch {
-		case refusal.Field == "reclaim_token" && step.ReclaimToken != 0:
-			step.ReclaimToken = 0
-		case is(err, ErrHeld) && refusal.Lease != nil && refusal.Holder() == a.Holder && refusal.Lease.Token != tried:
-			tried = refusal.Lease.Token
-			step.Reclaim, step.ReclaimToken = true, tried
+		case is(err, ErrHeld) && refusal.Lease != nil && refusal.Holder() == a.Holder && refusal.Lease.Token != step.ReclaimToken:
+			step.Reclaim, step.ReclaimToken = true, refusal.Lease.Token
 		case busy && step.WaitMillis == 0 && wait > 0: // join the queue
 		default:
 			if attemptOpen && !busy && !is(err, ErrRequestEnded) {

@@ -43,6 +43,15 @@ func TestServer_Batch(t *testing.T) {
 	}
 }
 
+func TestServer_Batch_RefusesAReclaimWithoutItsToken(t *testing.T) {
+	b := newFake()
+	b.answers = []cluster.Answer{{Outcome: b.outcome}}
+	w := do(t, newServer(t, b), "POST", "/v1/batch", `{"calls":[{"acquire":{"name":"jobs/a","holder":"h","ttl_ms":10000,"reclaim":true}}]}`)
+	if !strings.Contains(w.Body.String(), `"field":"reclaim_token"`) {
+		t.Errorf("got %s, want a refusal that names reclaim_token", w.Body)
+	}
+}
+
 // The permission of an API key is checked separately for each call of a batch.
 func TestServer_Batch_Keys(t *testing.T) {
 	b := newFake()

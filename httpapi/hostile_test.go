@@ -71,6 +71,8 @@ var invalidRequests = []struct {
 	{"no ttl_ms", "POST", "/v1/acquire", `{"name":"a","holder":"h"}`, 400, "invalid_argument", "ttl_ms", "missing"},
 	{"no token", "POST", "/v1/renew", `{"name":"a","holder":"h"}`, 400, "invalid_argument", "token", "missing"},
 	{"no token to release", "POST", "/v1/release", `{"name":"a","holder":"h"}`, 400, "invalid_argument", "token", "missing"},
+	{"no token to reclaim", "POST", "/v1/acquire", acquireWith(`{`, `{"reclaim":true,`), 400, "invalid_argument", "reclaim_token", "read lease.token"},
+	{"no token to reclaim a slot", "POST", "/v1/acquire", acquireWith(`{`, `{"reclaim":true,"slots":2,`), 400, "invalid_argument", "reclaim_token", "prefix=NAME~"},
 	{"nothing", "POST", "/v1/acquire", `{}`, 400, "invalid_argument", "name", "missing"},
 
 	// Types.

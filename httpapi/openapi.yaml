@@ -1578,6 +1578,8 @@ components:
       type: object
       additionalProperties: false
       required: [name, holder, ttl_ms]
+      if: {required: [reclaim], properties: {reclaim: {const: true}}}
+      then: {required: [reclaim_token]}
       properties:
         name: {$ref: '#/components/schemas/Name'}
         holder: {$ref: '#/components/schemas/Holder'}
@@ -1590,21 +1592,21 @@ components:
           type: boolean
           default: false
           description: >-
-            If the same holder already holds the lease through another request, that grant ends and a new grant begins,
-            ahead of all waiters. This is meant for a process that has restarted with the same holder name. Without
-            `reclaim_token`, the request ends whichever grant the holder has when it arrives, as a revoke would.
+            If the same holder holds the lease with the token in `reclaim_token`, that grant ends and a new grant begins,
+            ahead of all waiters. This is meant for a process that has restarted with the same holder name.
         reclaim_token:
           $ref: '#/components/schemas/Token'
           description: >-
-            Limits `reclaim`, which must be true, to the grant with this token. If that grant is not live, the request
-            is an ordinary acquire.
+            The token of the grant that `reclaim` replaces. It is required if `reclaim` is true, and refused otherwise.
+            If that grant is not live, the request is an ordinary acquire. The refusal of an ordinary acquire has the
+            token in `lease.token`. The tokens of slots are in the list of leases with the prefix `NAME~`.
         slots:
           $ref: '#/components/schemas/Slots'
           description: >-
             Requests the lowest free one of the slots `NAME~1` to `NAME~slots` instead of the whole lease. A slot is an
             ordinary lease, and later requests must use the `name` of the response. An acquire without `slots` is granted
             only when no slot is held or cooling. All requests wait in one queue, strictly in order. With `slots`, `name`
-            has at most 250 bytes, and `reclaim` replaces the holder's lowest slot.
+            has at most 250 bytes.
     RenewRequest:
       type: object
       additionalProperties: false

@@ -48,7 +48,8 @@ type Acquire struct {
 	Reclaim bool
 	// ReclaimToken, if not 0, restricts Reclaim to the grant with that token. If that grant is not
 	// live, the command is an ordinary acquire. Without Slots, the field is not stored in the log, so
-	// the leader calls [Table.ResolveReclaim] before it proposes the command.
+	// the leader calls [Table.ResolveReclaim] before it proposes the command. The HTTP API accepts
+	// no reclaim without the token.
 	ReclaimToken uint64
 	// Slots, if not 0, requests any one of the lease's slots 1 to Slots instead of the whole lease.
 	// See slots.go.

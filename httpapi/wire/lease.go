@@ -9,8 +9,9 @@ type AcquireRequest struct {
 	Value     string `json:"value,omitempty"`
 	Reclaim   bool   `json:"reclaim,omitempty"`
 
-	// ReclaimToken limits Reclaim to the grant with this token. If that grant is not live, the
-	// request is an ordinary acquire.
+	// ReclaimToken names the grant that Reclaim replaces. If that grant is not live, the request is
+	// an ordinary acquire. A server refuses Reclaim without a token, so the Go client first learns
+	// the token if this field is 0.
 	ReclaimToken uint64 `json:"reclaim_token,omitempty"`
 	// WaitMillis is how long to wait in the queue. 0 means that the request does not wait.
 	WaitMillis int64 `json:"wait_ms,omitempty"`

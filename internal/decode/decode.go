@@ -68,8 +68,16 @@ func Acquire(body []byte, ttlBounds strictjson.Bounds) (lease.Acquire, error) {
 		}
 		return err
 	})
+	if err == nil && a.Reclaim && a.ReclaimToken == 0 {
+		return a, errNoReclaimToken
+	}
 	return a, err
 }
+
+// errNoReclaimToken refuses a reclaim whose delayed copy could end the grant of a later process.
+// [lease.Acquire.Check] cannot refuse it, because the log stores a reclaim without its token.
+var errNoReclaimToken = &lease.FieldError{Field: "reclaim_token", Detail: "is missing, but reclaim needs the token of the grant to replace; " +
+	"to learn it, send the acquire without reclaim and wait_ms, and read lease.token in the refusal; with slots, read GET /v1/leases?prefix=NAME~"}
 
 // Renew reads the body of a renewal. TTL is 0 if the body has no ttl_ms (an explicit 0 is out
 // of bounds), and Value is nil if the body has no value.

@@ -144,7 +144,10 @@ func (w *Worker) keepTwice(ctx context.Context, c *client.Client, l *client.Leas
 // The new grant is never released. It has the maximum TTL, so that no grant appears to have ended
 // early if the reclaim is applied late.
 func (w *Worker) takeAway(ctx context.Context, l *client.Lease) {
-	req := wire.AcquireRequest{Name: l.Name(), Holder: w.id, TTLMillis: w.cfg.MaxTTL.Milliseconds(), RequestID: w.requestID(), Reclaim: true}
+	req := wire.AcquireRequest{
+		Name: l.Name(), Holder: w.id, TTLMillis: w.cfg.MaxTTL.Milliseconds(), RequestID: w.requestID(),
+		Reclaim: true, ReclaimToken: l.Token(),
+	}
 	if !w.once(ctx, http.MethodPost, "/v1/acquire", req) {
 		return
 	}

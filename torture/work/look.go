@@ -30,8 +30,9 @@ func look(ctx context.Context, w *Worker) error {
 }
 
 func (w *Worker) acquireAndLook(ctx context.Context) {
-	name := "look/" + w.id
-	acquire := wire.AcquireRequest{Name: name, Holder: w.id, TTLMillis: w.cfg.MinTTL.Milliseconds(), RequestID: w.requestID(), Reclaim: true}
+	id := w.requestID()
+	name := "look/" + id // a new lease, so that an earlier grant cannot cause a refusal
+	acquire := wire.AcquireRequest{Name: name, Holder: w.id, TTLMillis: w.cfg.MinTTL.Milliseconds(), RequestID: id}
 	if w.once(ctx, http.MethodPost, "/v1/acquire", acquire) {
 		return
 	}

@@ -100,11 +100,12 @@ func TestClient_Reclaim_DelayedRequestDoesNotEndALaterGrant(t *testing.T) {
 	})
 }
 
-func TestClient_Reclaim_WorksWithALeaderThatRejectsTheToken(t *testing.T) {
+func TestClient_Reclaim_FailsIfTheLeaderRejectsTheToken(t *testing.T) {
 	for _, wait := range []time.Duration{0, time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			c, api := newCluster(t)
-			older, rejected := leaveGrant(t, api, "a"), 0
+			leaveGrant(t, api, "a")
+			rejected := 0
 			a := behindProxy(t, c, acquireProxy{acquire: func(body string, forward func() (*http.Response, error)) (*http.Response, error) {
 				if !strings.Contains(body, "reclaim_token") {
 					return forward()
@@ -113,9 +114,9 @@ func TestClient_Reclaim_WorksWithALeaderThatRejectsTheToken(t *testing.T) {
 				problem := `{"code":"invalid_argument","field":"reclaim_token","detail":"reclaim_token is not a field"}`
 				return &http.Response{StatusCode: http.StatusBadRequest, Body: io.NopCloser(strings.NewReader(problem))}, nil
 			}})
-			l, err := a.Acquire(t.Context(), "x", client.AcquireOptions{Reclaim: true, Wait: wait})
-			if err != nil || l.Token() <= older.Token || rejected != 1 {
-				t.Errorf("with a wait of %v, Acquire returned %v after %d rejections, want a newer grant after 1", wait, err, rejected)
+			_, err := a.Acquire(t.Context(), "x", client.AcquireOptions{Reclaim: true, Wait: wait})
+			if err == nil || !strings.Contains(err.Error(), "reclaim_token is not a field") || rejected != 1 {
+				t.Errorf("with a wait of %v, Acquire returned %v after %d rejections, want the first rejection", wait, err, rejected)
 			}
 		})
 	}
