@@ -199,8 +199,9 @@ type frame struct {
 	data      []byte
 }
 
-// frameReader reads the frames of a stream in the text/event-stream format of the HTML standard. A
-// frame consists of "name: value" lines, followed by an empty line.
+// frameReader reads the frames of a server's event stream. A frame consists of "name: value" lines,
+// followed by an empty line. Unlike the parser of the HTML standard, it does not end a line at a lone
+// carriage return, so it reads the IDs that a server sends only for browsers as comments.
 type frameReader struct{ lines *bufio.Scanner }
 
 func newFrameReader(r io.Reader) *frameReader {

@@ -176,12 +176,7 @@ func (sub *subscription) frames(e *fsm.EventEntry) []byte {
 
 // heartbeat appends a heartbeat event. Its ID is the index to resume from. A browser that
 // reconnects sends only the last ID that it has seen, and it may not have received a log event for
-// a long time.
-//
-// Some clients treat every event that has an ID as a log event. To hide the ID from those clients,
-// the line with the ID starts with a colon and a carriage return. A browser ends a line at the
-// carriage return, as the HTML standard requires, and so reads a comment and then an ID. A client
-// that ends lines only at line feeds reads just a comment.
+// a long time. The ID is hidden, because some clients treat every event that has an ID as a log event.
 func (sub *subscription) heartbeat(to []byte, page fsm.EventPage) []byte {
 	leader, term := sub.server.backend.Leader()
 	beat := wire.Heartbeat{
@@ -190,14 +185,13 @@ func (sub *subscription) heartbeat(to []byte, page fsm.EventPage) []byte {
 	if ids := sub.server.clusterIDs(); ids != nil {
 		beat.ClusterID = ids.cluster[0]
 	}
-	to = append(strconv.AppendUint(append(to, ":\rid: "...), sub.sent, 10), '\n')
-	return appendFrame(to, "", heartbeatEvent, beat)
+	return appendFrame(appendHiddenID(to, sub.sent), heartbeatEvent, beat)
 }
 
 // compacted returns the last event of a stream whose next events are no longer kept.
 func (sub *subscription) compacted(page fsm.EventPage) []byte {
 	p, _ := problem(&compactedError{sub.sent, page.Floor})
-	return appendFrame(nil, "", compactedEvent, p)
+	return appendFrame(nil, compactedEvent, p)
 }
 
 // eventFrames encodes the events of one log entry. Each event has the form
@@ -206,23 +200,35 @@ func (sub *subscription) compacted(page fsm.EventPage) []byte {
 //	event: KIND
 //	data: {…}
 //
-// and ends with an empty line. The ID of every event is the index of the entry.
+// and ends with an empty line. The ID of every event is the index of the entry. A browser resumes
+// after the last ID that it has seen, so it would miss the rest of an entry if the connection broke.
+// Each event but the last therefore also has a hidden ID, which is the previous index.
 func eventFrames(events []lease.Event) []byte {
 	var b []byte
 	for i, ev := range events {
 		data := render.Event(ev, causeOf(ev.Cause))
 		data.More = i < len(events)-1
-		b = appendFrame(b, strconv.FormatUint(ev.Index, 10), data.Kind, data)
+		b = appendID(b, ev.Index)
+		if data.More {
+			b = appendHiddenID(b, ev.Index-1)
+		}
+		b = appendFrame(b, data.Kind, data)
 	}
 	return slices.Clip(b)
 }
 
-// appendFrame appends one server-sent event. The encoded JSON contains no line breaks, so it fits
-// in a single data line.
-func appendFrame(b []byte, id, kind string, data any) []byte {
-	if id != "" {
-		b = append(append(append(b, "id: "...), id...), '\n')
-	}
+func appendID(b []byte, index uint64) []byte {
+	return append(strconv.AppendUint(append(b, "id: "...), index, 10), '\n')
+}
+
+// appendHiddenID appends an ID line that starts with a colon and a carriage return. A browser ends a
+// line at the carriage return, as the HTML standard requires. So it reads a comment and then an ID,
+// which replaces any earlier ID. A client that ends lines only at line feeds reads just a comment.
+func appendHiddenID(b []byte, index uint64) []byte { return appendID(append(b, ":\r"...), index) }
+
+// appendFrame appends the lines of a server-sent event that follow its ID. The encoded JSON contains
+// no line breaks, so it fits in a single data line.
+func appendFrame(b []byte, kind string, data any) []byte {
 	b = append(append(append(b, "event: "...), kind...), "\ndata: "...)
 	w := bytes.NewBuffer(b)
 	encodeJSON(w, data)

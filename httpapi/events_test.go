@@ -204,7 +204,11 @@ func (r *reader) events(t *testing.T, n int) (events []wire.Event) {
 		if err := json.Unmarshal([]byte(got.data), &ev); err != nil {
 			t.Fatal(err)
 		}
-		if got.id != fmt.Sprint(ev.Index) || got.event != ev.Kind {
+		resumeAfter := ev.Index
+		if ev.More {
+			resumeAfter--
+		}
+		if got.id != fmt.Sprint(resumeAfter) || got.event != ev.Kind {
 			t.Errorf("id %s and event %s do not match the data %s", got.id, got.event, got.data)
 		}
 		events = append(events, ev)
@@ -302,6 +306,31 @@ func TestEvents_Heartbeat_ForOlderClients(t *testing.T) {
 		}
 		if want := []string{"", "event", "data"}; !slices.Equal(names, want) {
 			t.Errorf("the heartbeat has the fields %q, want %q", names, want)
+		}
+	})
+}
+
+// A browser resumes after the last ID that it has seen, even if the connection broke inside an entry.
+// It then receives that entry again, but no earlier entry.
+func TestEvents_BrowserResumesWithoutLoss(t *testing.T) {
+	streaming(t, func(t *testing.T, b *eventBackend, _ *Server, l *pipeListener) {
+		first := b.acquire("a")
+		b.acquire("a")
+		b.release("a", first)
+		b.acquire("b")
+		for received, want := range map[int]string{2: "3 released a +", 3: "3 released a +", 4: "4 granted b"} {
+			broken := follow(t, l, "?since=0")
+			broken.heartbeat(t)
+			var last sent
+			for range received {
+				last, _ = broken.next(t)
+			}
+			broken.conn.Close()
+			resumed := follow(t, l, "?since=0", "Last-Event-ID: "+last.id)
+			if got := brief(resumed.events(t, 1)); got != want {
+				t.Errorf("after %d events, the stream resumes with %q, want %q", received, got, want)
+			}
+			resumed.conn.Close()
 		}
 	})
 }

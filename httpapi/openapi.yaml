@@ -460,12 +460,13 @@ paths:
           description: >-
             A stream of server-sent events. Each event has its kind in `event:` and one JSON object in `data:`. Every
             event except `compacted` also has an `id:` to resume from, which is the index of the log entry, or the
-            `since` of a heartbeat. All events of one entry have the same ID. A heartbeat is sent at the start of the
-            stream and then every second. Some clients mistake every event with an ID for a log event. To hide the ID
-            from these clients, the line with the ID of a heartbeat starts with a colon and a carriage return.
-            A browser ends the line at the carriage return and reads the ID. A client that ends lines only at line
-            feeds reads just a comment. The stream ends after a `compacted` event. The client should then list the
-            leases, and pass the `index` of the list's first page as `since`.
+            `since` of a heartbeat. A heartbeat is sent at the start of the stream and then every second. Some ID lines
+            are hidden, which means that they start with a colon and a carriage return. A browser ends the line at the
+            carriage return and reads the ID. A client that ends lines only at line feeds reads just a comment. The ID
+            of a heartbeat is hidden, because some clients mistake every event with an ID for a log event. In an event
+            with `more`, a hidden ID with the previous index follows the ordinary ID. A browser whose connection breaks
+            inside an entry therefore receives the whole entry again. The stream ends after a `compacted` event. The
+            client should then list the leases, and pass the `index` of the list's first page as `since`.
           headers: *commonHeaders
           content:
             text/event-stream:

@@ -169,6 +169,10 @@ func (r *reply) checkStream(stream []byte) (mismatches []string) {
 			err = schema.Validate(data)
 		}
 		object, _ := data.(map[string]any)
+		if object["more"] == true { // the last ID of such an event is the previous index
+			previous, _ := strconv.ParseUint(got.id, 10, 64)
+			got.id = fmt.Sprint(previous + 1)
+		}
 		if err == nil && r.events[got.event] == nil && (fmt.Sprint(object["index"]) != got.id || object["kind"] != got.event) {
 			err = fmt.Errorf("id %q and event %q do not match the data", got.id, got.event)
 		}
