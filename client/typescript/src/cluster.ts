@@ -8,7 +8,7 @@ import { Gate } from "./gate.js";
 import type { Identity, Pin } from "./pin.js";
 import type { Resolver } from "./resolver.js";
 import { count, fields, publicError, readJson, redirectOf, Refusal, text } from "./response.js";
-import { backoff, now, Scope, waitFor } from "./time.js";
+import { backoff, now, Scope, waitFor, wallLead } from "./time.js";
 import { Failure, type HttpRequest, type HttpResponse, type Transport } from "./transport.js";
 
 /** Limits one attempt, because a paused node accepts a request and never responds. */
@@ -32,6 +32,8 @@ export interface Reply<T> extends Identity {
   value: T;
   /** The time just before the successful attempt was sent. */
   sentAt: number;
+  /** The result of `wallLead` at that time. */
+  sentLead: number;
 }
 
 export class Cluster {
@@ -116,11 +118,12 @@ export class Cluster {
     timeoutMs = ATTEMPT_TIMEOUT_MS,
   ): Promise<Reply<T>> {
     const sentAt = now();
+    const sentLead = wallLead();
     using scope = new Scope([signal], sentAt + timeoutMs);
     try {
       const { response, identity } = await this.open(server, request, scope.signal);
       const value = request.parse(await readJson(server, response));
-      if (value !== undefined) return { ...identity, value, sentAt };
+      if (value !== undefined) return { ...identity, value, sentAt, sentLead };
       throw new Failure(server, "the response does not fit the request", true);
     } catch (error) {
       if (error instanceof Failure && !request.body) error.mayHaveArrived = false; // only a read

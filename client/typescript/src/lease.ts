@@ -30,7 +30,7 @@ import { LeaseLost, OutcomeUnknown } from "./errors.js";
 import { refusalOf } from "./response.js";
 import type { Session } from "./session.js";
 import { splitSlot } from "./slots.js";
-import { at, backoff, keepAlive, now, sleep, waitFor } from "./time.js";
+import { at, backoff, keepAlive, now, sleep, waitFor, wallLead } from "./time.js";
 import type { Lease, LeaseState } from "./types.js";
 
 /** The margin covers clocks that run at different rates, and the time that the work needs to stop. */
@@ -59,6 +59,8 @@ export class HeldLease implements Lease {
   readonly #session: Session;
   /** The highest log index at which the grant is known to have been made or renewed. */
   #index = 0;
+  /** The result of `wallLead` at `confirmedAt`. */
+  #confirmedLead = 0;
   readonly #controller = new AbortController();
   #end: { state: "lost" | "released"; error: LeaseLost } | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -73,15 +75,16 @@ export class HeldLease implements Lease {
   #release: Promise<void> | undefined;
   #lastChange: Promise<unknown> = Promise.resolve();
 
-  constructor(session: Session, { value: grant, sentAt, cluster }: Reply<api.Grant>) {
+  constructor(session: Session, reply: Reply<api.Grant>) {
+    const grant = reply.value;
     this.#session = session;
     this.name = grant.name;
     this.holder = grant.holder;
     this.token = grant.token;
     this.slot = splitSlot(grant.name).slot;
     this.generation = grant.generation;
-    this.clusterId = cluster;
-    this.#extend(sentAt, grant.ttlMs, grant.index);
+    this.clusterId = reply.cluster;
+    this.#extend(reply, grant.ttlMs, grant.index);
   }
 
   /** Declares that work begins under the leases. The loss of any of them interrupts that work. */
@@ -97,9 +100,14 @@ export class HeldLease implements Lease {
     return Promise.allSettled(leases.map((lease) => lease.release()));
   }
 
+  /** Is `confirmedAt`, or earlier if the wall clock suggests a suspension since then. */
+  get presumedAt(): number {
+    return this.confirmedAt - Math.max(wallLead() - this.#confirmedLead, 0);
+  }
+
   get state(): LeaseState {
     this.#readClock();
-    return this.#end?.state ?? (now() < this.confirmedAt + this.ttlMs / 2 ? "held" : "uncertain");
+    return this.#end?.state ?? (now() < this.presumedAt + this.ttlMs / 2 ? "held" : "uncertain");
   }
 
   get remainingMs(): number {
@@ -119,9 +127,9 @@ export class HeldLease implements Lease {
     throw this.#end.error;
   }
 
-  /** Records that the server has renewed the grant for a request that was sent at sentAt. */
-  confirm(sentAt: number, ttlMs: number, index: number): void {
-    if (!this.signal.aborted) this.#extend(sentAt, ttlMs, index);
+  /** Records that the server has renewed the grant with this reply. */
+  confirm(reply: Reply<unknown>, ttlMs: number, index: number): void {
+    if (!this.signal.aborted) this.#extend(reply, ttlMs, index);
   }
 
   lose(code: string, reason: string, cause?: unknown): void {
@@ -193,8 +201,9 @@ export class HeldLease implements Lease {
     this.lose("deadline_passed", `no renewal was confirmed in time (${reason})`, this.trouble);
   }
 
-  #extend(sentAt: number, ttlMs: number, index: number): void {
+  #extend({ sentAt, sentLead }: Reply<unknown>, ttlMs: number, index: number): void {
     this.#index = Math.max(this.#index, index);
+    if (sentAt >= this.confirmedAt) this.#confirmedLead = sentLead;
     this.confirmedAt = Math.max(this.confirmedAt, sentAt);
     this.ttlMs = Math.min(this.ttlMs, ttlMs);
     this.trouble = undefined;
@@ -263,7 +272,7 @@ export class HeldLease implements Lease {
           ...api.renew(this, value),
           headers,
         });
-        this.confirm(reply.sentAt, reply.value.ttlMs, reply.value.index);
+        this.confirm(reply, reply.value.ttlMs, reply.value.index);
         return this.check();
       } catch (error) {
         const refusal = refusalOf(error);

@@ -21,7 +21,7 @@ import { Gate } from "./gate.js";
 import type { HeldLease } from "./lease.js";
 import { count, isLoss, text } from "./response.js";
 import type { Session } from "./session.js";
-import { at, backoff, now, onAbort } from "./time.js";
+import { at, backoff, now, onAbort, suspended, wallLead } from "./time.js";
 
 /** The server's limits for a renew-many, less some room for the holder. */
 const MAX_RENEWALS = 512;
@@ -32,6 +32,8 @@ const BYTES_PER_RENEWAL = 40;
 const MAX_ATTEMPT_MS = 10_000;
 /** Bounds the number of connections for the leases of refused requests. */
 const MAX_SINGLE_RENEWALS = 32;
+/** How often the renewer looks for a suspension of the machine, and the length that it ignores. */
+const WAKE_PERIOD_MS = 250;
 
 interface Entry {
   lease: HeldLease;
@@ -78,6 +80,7 @@ function refusesBatch(status: number): boolean {
 export class Renewer {
   readonly #slots = new Map<number, Slot>();
   readonly #singles = new Gate(MAX_SINGLE_RENEWALS);
+  #isWatching = false;
 
   constructor(private readonly session: Session) {}
 
@@ -87,13 +90,26 @@ export class Renewer {
     this.#scheduleRegular(entry);
     lease.onConfirmed = () => this.#scheduleRegular(entry);
     onAbort(lease.signal, () => this.#unschedule(entry));
+    if (!this.#isWatching) this.#watchForWake(suspended() + wallLead());
+  }
+
+  /** A suspension delays all timers, so every lease is then renewed immediately, or found lost. */
+  #watchForWake(previous: number): void {
+    const total = suspended() + wallLead();
+    if (total - previous > WAKE_PERIOD_MS) {
+      const entries = [...this.#slots.values()].flatMap((slot) => [...slot.entries]);
+      for (const entry of entries) this.#unschedule(entry); // no slot with a late timer may remain
+      for (const entry of entries) this.#schedule(entry, now());
+    }
+    this.#isWatching = this.#slots.size > 0;
+    if (this.#isWatching) at(now() + WAKE_PERIOD_MS, () => this.#watchForWake(total));
   }
 
   #scheduleRegular(entry: Entry): void {
     const { lease } = entry;
     entry.attempts = 0;
     entry.reportAt = 0;
-    this.#schedule(entry, lease.confirmedAt + lease.ttlMs / 3 - slotWidth(lease));
+    this.#schedule(entry, lease.presumedAt + lease.ttlMs / 3 - slotWidth(lease));
   }
 
   #schedule(entry: Entry, earliest: number): void {
@@ -175,7 +191,7 @@ export class Renewer {
       batch.forEach((entry, i) => {
         const { renewed, ttl_ms, code, detail } = reply.value.results[i] ?? {};
         if (renewed === true && count(ttl_ms)) {
-          entry.lease.confirm(reply.sentAt, count(ttl_ms), reply.value.index);
+          entry.lease.confirm(reply, count(ttl_ms), reply.value.index);
         } else if (isLoss(code)) {
           entry.lease.lose(text(code), text(detail));
         } else {
@@ -216,7 +232,7 @@ export class Renewer {
       const until = now() + Math.min(lease.ttlMs / 3, MAX_ATTEMPT_MS); // leaves time for a retry
       const renewal = { deadline: now() + lease.remainingMs, repeatAt: until, isFinal: false };
       const reply = await cluster.callNow({ signal: closing, until, renewal }, api.renew(lease));
-      lease.confirm(reply.sentAt, reply.value.ttlMs, reply.value.index);
+      lease.confirm(reply, reply.value.ttlMs, reply.value.index);
     } catch (error) {
       if (error instanceof LeaseLost) lease.lose(error.code, error.message);
       else if (entry.attempts > 0) lease.trouble = error as Error;

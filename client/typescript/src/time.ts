@@ -1,5 +1,17 @@
 // Timers and cancellation. No timer or socket of this package keeps the process alive, except for
 // the timer of keepAlive, which every pending call holds.
+//
+// While a machine is suspended, performance.now() and the timers may stop, but the server's clock
+// does not. On Linux, now() adds the suspensions, so they count like a blocked event loop, also for a
+// request in flight. Elsewhere, only the wall clock shows a suspension. Someone may have set that
+// clock, so it can make a lease uncertain and its renewal due, but never ends it. The races:
+//
+//   - The program checks a lease before any timer has fired. Every check reads the clocks itself.
+//   - The program only waits. The renewer looks for a suspension regularly.
+//   - A response arrives after the suspension. It counts from both clocks as they were when its
+//     request was sent.
+
+import os from "node:os";
 
 // Node.js 20 defines the symbols of `using` only in its main context, so the sandbox of Jest 29 lacks
 // them. Every module that defines a method with these symbols imports this module.
@@ -8,9 +20,38 @@ for (const name of ["dispose", "asyncDispose"]) {
   Object.defineProperty(Symbol, name, { value: Symbol.for(`nodejs.${name}`) });
 }
 
+/** os.uptime() advances in steps of 10 ms, so a smaller difference may be noise. */
+const MIN_SUSPENSION_MS = 20;
+
+/** Returns a number that grows by each suspension. Fake timers replace neither of its clocks. */
+function uptimeLead(): number {
+  // In this order, a pause of the process between the readings does not look like a suspension.
+  return process.platform === "linux" ? (os.uptime() - process.uptime()) * 1000 : 0;
+}
+
+const leadAtStart = Math.max(uptimeLead(), uptimeLead()); // a pause is unlikely to happen twice
+let suspendedMs = 0;
+let measuredAt = 0;
+
+/** Returns for how long the machine has certainly been suspended since this module was loaded. */
+export function suspended(): number {
+  // os.uptime() reads a file, so it is called at most once in each millisecond of the wall clock.
+  if (Date.now() !== measuredAt) {
+    measuredAt = Date.now();
+    const total = uptimeLead() - leadAtStart;
+    if (total > suspendedMs + MIN_SUSPENSION_MS) suspendedMs = total;
+  }
+  return suspendedMs;
+}
+
+/** Returns a number that grows if the machine may have been suspended without now() counting it. */
+export function wallLead(): number {
+  return process.platform === "linux" ? 0 : Date.now() - performance.now();
+}
+
 /** Returns the time of the monotonic clock, in milliseconds. */
 export function now(): number {
-  return performance.now();
+  return suspended() + performance.now();
 }
 
 /** Node.js fires a timer immediately if its delay is longer than this. */

@@ -79,7 +79,9 @@ export interface WatchOptions extends ListOptions {
 
 /**
  * A lease is `uncertain` when no renewal has been confirmed for half of its TTL. It is still valid
- * then, but the program should begin no long work. `lost` and `released` are final.
+ * then, but the program should begin no long work. On systems other than Linux, a lease is also
+ * `uncertain` after a suspension of the machine, during which it may have expired. `lost` and
+ * `released` are final.
  */
 export type LeaseState = "held" | "uncertain" | "lost" | "released";
 

@@ -47,6 +47,8 @@ export function problem(status: number, code: string, more: object = {}): Answer
 
 export class World {
   now = 0;
+  /** How far the wall clock is ahead of `now`. */
+  wallShiftMs = 0;
   readonly sent: Sent[] = [];
   readonly reports: LeaseholdError[] = [];
   readonly client: Client;
@@ -69,6 +71,8 @@ export class World {
     };
     t.mock.method(performance, "now"); // restores the clock after the test
     performance.now = () => this.now; // a mock would record a stack trace for each call
+    t.mock.method(Date, "now");
+    Date.now = () => this.now + this.wallShiftMs;
     t.mock.method(globalThis, "setTimeout", setTimer);
     t.mock.method(globalThis, "clearTimeout", (timer: never) => this.#timers.delete(timer));
     t.mock.method(globalThis, "setInterval", () => undefined);
