@@ -27,6 +27,7 @@ export class Finder {
   /** The late attempts that want the next answer. */
   readonly #listeners = new Set<(leader: Leader, reachable: string) => void>();
   #probedAt = -Infinity;
+  #refuserProbedAt = -Infinity;
   #turn = 0;
 
   constructor(
@@ -56,6 +57,21 @@ export class Finder {
     this.members.served(server);
     if (this.#order[0] === server) return;
     this.#order = [server, ...this.#ranked.filter((each) => each !== server)];
+  }
+
+  /**
+   * Prefers the leader to a server that has refused the key. Each node has its own keys file, and a
+   * follower checks the key before it redirects. The order changes only if the leader responds and
+   * confirms its role, because the refusing server may be the leader, and any other may be silent.
+   */
+  async leaveFollower(server: string): Promise<void> {
+    if (this.order.length === 1 || now() < this.#refuserProbedAt + MIN_PAUSE_MS) return;
+    this.#refuserProbedAt = now();
+    const named = await this.#askWhoLeads(server);
+    if (!named || named.server === server) return;
+    const leader = await this.#askWhoLeads(named.server);
+    const isConfirmed = leader?.server === named.server && leader.address === named.address;
+    if (isConfirmed && this.order[0] === server) this.prefer(named.server);
   }
 
   /** Asks one server after the other for the members. If one fails, the spares are asked too. */

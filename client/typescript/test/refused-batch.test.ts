@@ -145,3 +145,34 @@ test("a new leader's refusal leads the client away from a silent server", async 
   const hosts = world.of("renew").map(({ host }) => host);
   assert.deepEqual(hosts.slice(1, 3), ["b", "b"], "the rest of the split goes to the leader");
 });
+
+test("leases that the leader's key covers survive a follower whose key covers none", async (t) => {
+  const world = new World(t);
+  const excluded = await acquireAll(world, "old", 3);
+  const covered = await acquireAll(world, "new", 3);
+  world.leader = "b";
+  world.rule = (r) => {
+    const isRefused = r.op !== "status" && (r.host !== "b" || namesOldLease(r));
+    return isRefused ? forbidden : undefined;
+  };
+  await world.advance(20_000);
+  assert.deepEqual([statesOf(excluded), statesOf(covered)], [["lost"], ["held"]]);
+});
+
+for (const [leader, refuser] of [
+  ["a", "the leader"],
+  ["b", "a node that names a silent leader"],
+]) {
+  test(`a refusal by ${refuser} sends no renewal to a silent server`, async (t) => {
+    const world = new World(t);
+    await acquireAll(world, "old", 3);
+    const covered = await acquireAll(world, "new", 3);
+    world.leader = leader;
+    world.rule = (r) => (r.host !== "a" ? "silence" : namesOldLease(r) ? forbidden : undefined);
+    await world.advance(6000); // the final renewals go to every server
+    const hosts = [...world.of("renew"), ...world.of("renew-many")].map(({ host }) => host);
+    assert.deepEqual([...new Set(hosts)], ["a"]);
+    await world.advance(14_000);
+    assert.deepEqual(statesOf(covered), ["held"]);
+  });
+}
