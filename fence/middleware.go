@@ -72,6 +72,9 @@ func (c Config) Validate() error {
 // sending its response, because the client does not read, is interrupted only by the server's
 // WriteTimeout.
 //
+// The middleware sets "Cache-Control: no-store" before it calls the handler, because a read that a
+// cache serves would skip the check.
+//
 // Middlewares for different resources, such as a bucket and an object, can wrap the same handler.
 //
 // If the middleware refuses a request, it does not call the handler. It responds with problem
@@ -126,6 +129,7 @@ func (f *fenced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer leave()
+	w.Header().Set("Cache-Control", "no-store")
 	if r.Body == nil || r.Body == http.NoBody {
 		f.next.ServeHTTP(w, r.WithContext(ctx))
 		return

@@ -44,6 +44,16 @@ func echo(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, token, ok)
 }
 
+// A read that a cache serves would not raise the mark, so the former holder could still write after it.
+func TestMiddleware_ForbidsCaching(t *testing.T) {
+	r, w := httptest.NewRequest(http.MethodGet, "/doc", nil), httptest.NewRecorder()
+	r.Header.Set(fence.TokenHeader, "7")
+	wrap(t, fence.DefaultConfig(), echo).ServeHTTP(w, r)
+	if got := w.Result().Header.Get("Cache-Control"); w.Code != http.StatusOK || got != "no-store" {
+		t.Errorf("a read got the status %d and Cache-Control %q, want 200 and no-store", w.Code, got)
+	}
+}
+
 // Each kind of refusal has its own status, code and fields. The handler runs only for an accepted
 // request, and can read its token.
 func TestMiddleware_AcceptsOrRefusesEachRequest(t *testing.T) {
