@@ -210,7 +210,7 @@ func TestWatch_StaysConnectedWhileIdle(t *testing.T) {
 func TestWatch_ReportsEventsThatASlowReaderHasMissed(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *clienttest.Server) {
 		config := s.Config("reader")
-		resp, err := config.HTTPClient.Get("http://" + config.Servers[0] + "/v1/events")
+		resp, err := config.HTTPClient.Get(config.Servers[0] + "/v1/events")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -274,4 +274,13 @@ func TestConfig_WithAnotherClusterIDIsRefused(t *testing.T) {
 			t.Errorf("the server has %+v, want a free lease", got)
 		}
 	})
+}
+
+// The program under test may add its API key to the configuration.
+func TestConfig_AcceptsAKey(t *testing.T) {
+	cfg := clienttest.NewServer(t).Config("alice")
+	cfg.Key = "secret"
+	if err := cfg.Validate(); err != nil {
+		t.Errorf("the configuration with a key is invalid: %v", err)
+	}
 }

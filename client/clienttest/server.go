@@ -104,7 +104,7 @@ func (s *Server) config(holder string) client.Config {
 		n.silenced[holder] = n.allSilenced
 	}
 	return client.Config{
-		Servers: []string{self.Address}, DisableDiscovery: true, Holder: holder,
+		Servers: []string{"http://" + self.Address}, DisableDiscovery: true, Holder: holder,
 		HTTPClient: &http.Client{Transport: link{n, holder}},
 	}
 }

@@ -162,7 +162,8 @@ func (d *twins) send(c apiCall) {
 }
 
 func (d *twins) exchange(ctx context.Context, config client.Config, c apiCall) []byte {
-	r, err := http.NewRequestWithContext(ctx, c.method, "http://"+config.Servers[0]+c.path, bytes.NewReader(c.body))
+	address := strings.TrimPrefix(config.Servers[0], "http://")
+	r, err := http.NewRequestWithContext(ctx, c.method, "http://"+address+c.path, bytes.NewReader(c.body))
 	if err != nil {
 		d.t.Error(err)
 		return nil
