@@ -43,6 +43,14 @@ def test_timeouts_pass_in_real_time(start: Start, setup: list[str]) -> None:
     assert run(start, [REAL_ASYNCIO, *setup], code) == ["False True True"] * 2
 
 
+def test_clock_counts_a_suspension_on_macos(start: Start) -> None:
+    macos = [
+        "vars(time).pop('CLOCK_BOOTTIME', None); time.CLOCK_UPTIME_RAW, time.CLOCK_MONOTONIC_RAW = 8, 4",
+        "time.clock_gettime = lambda clock: 0 if clock == time.CLOCK_UPTIME_RAW else 60",  # asleep for a minute
+    ]
+    assert run(start, [*macos, IMPORT], "\nsay(leasehold.clock.real_time())") == ["60"]
+
+
 def test_call_gives_up_on_a_blocked_loop_thread(start: Start) -> None:
     code = """
         import contextlib, threading

@@ -2,8 +2,9 @@
 
 import time
 
-# The first clock is Linux's. The others are what `time.monotonic` reads on macOS and BSD. Windows has none of them.
-_NAMES = ("CLOCK_BOOTTIME", "CLOCK_UPTIME_RAW", "CLOCK_MONOTONIC")
+# The first two clocks keep counting during a suspension, on Linux and on macOS respectively. The third is
+# for other Unix systems. Windows has none of them.
+_NAMES = ("CLOCK_BOOTTIME", "CLOCK_MONOTONIC_RAW", "CLOCK_MONOTONIC")
 _CLOCK: int | None = next((getattr(time, name) for name in _NAMES if hasattr(time, name)), None)
 
 
