@@ -74,9 +74,10 @@ function parseServers(
     }
     if (hasKey && url.protocol === "http:" && !LOOPBACK.test(url.hostname)) {
       const problem = `the API key would be sent to ${url.host} without TLS`;
-      if (hasTls) throw invalid(`${problem}, although TLS is set; remove http:// from the address`);
-      const remedy = `set tls or LEASEHOLD_CA, or write ${url.origin} if the server has no TLS`;
-      if (!hasScheme) throw invalid(`${problem}; ${remedy}`);
+      const remedy = hasTls
+        ? "remove http:// from the address, or set no CA"
+        : `set tls or LEASEHOLD_CA, or write ${url.origin}`;
+      if (hasTls || !hasScheme) throw invalid(`${problem}; ${remedy} if the server has no TLS`);
     }
     return url.origin;
   });

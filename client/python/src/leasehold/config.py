@@ -139,7 +139,9 @@ def _server_urls(servers: str | Iterable[str], *, has_ca: bool, has_key: bool) -
         if has_key and url.startswith("http:") and not _is_loopback(url):
             problem = f"the API key would be sent to {url.removeprefix('http://')} without TLS"
             if has_ca:
-                raise InvalidArgument(f"{problem}, although a CA is set; remove http:// from the address")
+                raise InvalidArgument(
+                    f"{problem}; remove http:// from the address, or set no CA for a server without TLS"
+                )
             if "://" not in address:
                 raise InvalidArgument(f"{problem}; set ca or LEASEHOLD_CA, or write {url} if the server has no TLS")
         urls.append(url)
