@@ -23,23 +23,33 @@ for (const name of ["dispose", "asyncDispose"]) {
 /** os.uptime() advances in steps of 10 ms, so a smaller difference may be noise. */
 const MIN_SUSPENSION_MS = 20;
 
-/** Returns a number that grows by each suspension. Fake timers replace neither of its clocks. */
-function uptimeLead(): number {
-  // In this order, a pause of the process between the readings does not look like a suspension.
-  return process.platform === "linux" ? (os.uptime() - process.uptime()) * 1000 : 0;
+/**
+ * Returns how far the wall clock and the system's uptime are ahead of the monotonic clocks. The wall
+ * clock is read before and after the uptime, so that it sees every suspension that the uptime sees.
+ */
+function readLeads(): { wallBefore: number; uptime: number; wallAfter: number } {
+  const wallBefore = Date.now() - performance.now();
+  const uptime = process.platform === "linux" ? (os.uptime() - process.uptime()) * 1000 : 0;
+  return { wallBefore, uptime, wallAfter: Date.now() - performance.now() };
 }
 
-const leadAtStart = Math.max(uptimeLead(), uptimeLead()); // a pause is unlikely to happen twice
-let suspendedMs = 0;
+let leads = readLeads();
 let measuredAt = 0;
+let suspendedMs = 0;
 
-/** Returns for how long the machine has certainly been suspended since this module was loaded. */
+/**
+ * Returns for how long the machine has certainly been suspended since this module was loaded. Both
+ * clocks must show a suspension, because each can also jump by itself: someone sets the wall clock,
+ * a test replaces the uptime, or Node.js falls back from a container's uptime to that of its host.
+ */
 export function suspended(): number {
   // os.uptime() reads a file, so it is called at most once in each millisecond of the wall clock.
   if (Date.now() !== measuredAt) {
     measuredAt = Date.now();
-    const total = uptimeLead() - leadAtStart;
-    if (total > suspendedMs + MIN_SUSPENSION_MS) suspendedMs = total;
+    const previous = leads;
+    leads = readLeads();
+    const gain = Math.min(leads.uptime - previous.uptime, leads.wallAfter - previous.wallBefore);
+    if (gain > MIN_SUSPENSION_MS) suspendedMs += gain;
   }
   return suspendedMs;
 }

@@ -4,9 +4,7 @@ import { test, type TestContext } from "node:test";
 import type { Lease } from "../src/index.js";
 import { always, inTurn, World } from "./fake.js";
 
-// The client never takes a suspension back, so the total must keep growing from test to test.
 let sleptMs = 0;
-const uptimeAtStart = os.uptime() - process.uptime();
 
 /** Its server confirms every renewal, so only the client's own clocks can end a lease. */
 class Laptop extends World {
@@ -16,7 +14,7 @@ class Laptop extends World {
     Object.defineProperty(process, "platform", { value: platform });
     t.after(() => Object.defineProperty(process, "platform", { value: real }));
     t.mock.method(process, "uptime", () => 0);
-    t.mock.method(os, "uptime", () => (real === "linux" ? uptimeAtStart : 0) + sleptMs / 1000);
+    t.mock.method(os, "uptime", () => sleptMs / 1000);
     this.suspend(1000); // absorbs the difference between the real and the fake uptime
   }
 
@@ -52,6 +50,18 @@ test("a stored signal aborts soon after a long suspension", async (t) => {
   laptop.suspend(3_600_000);
   await laptop.advance(300);
   assert.ok(signal.aborted);
+});
+
+test("a jump of only the uptime ends no lease, and hides no later suspension", async (t) => {
+  const laptop = new Laptop(t, "linux");
+  const lease = await laptop.acquire();
+  for (const jumpMs of [3_600_000, -3_600_000]) {
+    sleptMs += jumpMs;
+    await laptop.advance(300);
+    assert.equal(lease.state, "held");
+  }
+  laptop.suspend(10_000);
+  assert.equal(lease.state, "lost");
 });
 
 test("suspensions add up", async (t) => {

@@ -23,7 +23,7 @@ async function start(
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.mock.method(dns, "lookup", () => Promise.resolve(ips.map((address) => ({ address }))));
-  const servers = `node.test:${(server.address() as AddressInfo).port}`;
+  const servers = `http://node.test:${(server.address() as AddressInfo).port}`;
   const client = new Client({ servers, timeoutMs: limit.timeout, ...options });
   t.after(async () => {
     await client.close();
