@@ -64,10 +64,12 @@ func (v *validity) confirm(sent time.Time, ttl time.Duration, index uint64) {
 // requestTTL records that a new TTL is being requested. The server may use that TTL from now on.
 func (v *validity) requestTTL(ttl time.Duration, now time.Time) {
 	if open := v.pending; open.ttl > 0 {
+		if ttl >= open.ttl {
+			return // the pending change already gives the earlier deadline
+		}
 		// An earlier change is still pending, and the server may use either TTL. Merge the two
 		// changes: take the shorter TTL, and a start time that does not make the deadline later.
 		end := deadline(v.backdate(later(v.confirmed, open.at)), open.ttl)
-		ttl = min(ttl, open.ttl)
 		now = earlier(now, end.Add(margin(ttl)-ttl))
 	}
 	v.pending = ttlChange{now, ttl}

@@ -118,6 +118,8 @@ func TestLease_MeasuredSuspension(t *testing.T) {
 		l.requestTTL(time.Minute)
 		m.sleepFor(40 * time.Second)
 		wantState(t, l, "after 40s of 60s", Uncertain)
+		l.requestTTL(time.Minute)
+		wantState(t, l, "after a repetition of that change", Uncertain)
 		time.Sleep(15 * time.Second)
 		l.requestTTL(10 * time.Second)
 		if left := l.Remaining(); left > 5*time.Second {
