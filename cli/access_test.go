@@ -132,6 +132,14 @@ func TestCommands_SendAKeyWithoutTLSOnlyOnRequest(t *testing.T) {
 	run(t, "http://"+remote, "get", "--ca", ca, "a").expect(t, exitUsage, "", "--ca turns on TLS")
 }
 
+func TestInspect_TakesTheSchemeFromTheServersVariable(t *testing.T) {
+	t.Parallel()
+	s := startSingleNode(t)
+	line := "inspect --data " + strconv.Quote(s.data)
+	runIn(t, map[string]string{serversVariable: "https://" + s.address}, line).expect(t, exitUnavailable, "", "HTTPS client")
+	runIn(t, map[string]string{serversVariable: "http://" + s.address}, line).expect(t, exitDone, "read from the running node", "")
+}
+
 func TestMessages_DoNotShowAMisplacedKey(t *testing.T) {
 	t.Parallel()
 	keys := strconv.Quote(filepath.Join(t.TempDir(), "node.keys"))

@@ -107,6 +107,9 @@ func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Confi
 	if err != nil {
 		return cfg, err
 	}
+	if access.ClusterID != "" {
+		return cfg, usagef(c, "a gateway cannot check that the default servers belong to the cluster in %s; name the servers with --server", clusterIDVariable)
+	}
 	access.Key = "" // the gateway has no key of its own
 	if err := access.Validate(); err != nil {
 		return cfg, asUsageError(c, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -68,6 +69,16 @@ func TestGatewayCommand_PassesAKeyOnWithoutTLSOnlyOnRequest(t *testing.T) {
 	through(remote, "secret").expect(t, exitError, "", "or write http://"+remote)
 	through(remote, "").expect(t, exitDone, "free", "")
 	through("http://"+remote, "secret").expect(t, exitDone, "free", "")
+}
+
+func TestGatewayCommand_InAJob_NeedsItsServers(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "size"), []byte("3 1000\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	env := map[string]string{"LEASEHOLD_CLUSTER_DIR": dir, "LEASEHOLD_CLUSTER_ID": "of-job"}
+	// The address does not belong to this machine, so no gateway can start.
+	runIn(t, env, "gateway --insecure --bind 192.0.2.1:1").expect(t, exitUsage, "", "name the servers with --server")
 }
 
 func TestLocalURL_IsAnAddressThatABrowserCanOpen(t *testing.T) {

@@ -118,8 +118,10 @@ func (in inspection) hasDamagedSnapshot() bool {
 
 // runningLog requests the log from a running node.
 func (p *program) runningLog(c *urfave.Context, address string, f *inspectFlags) (wire.Log, error) {
-	if slices.Contains(splitList(p.env(serversVariable)), "http://"+address) {
-		address = "http://" + address
+	for _, server := range splitList(p.env(serversVariable)) {
+		if withoutScheme(server) == address {
+			address = server
+		}
 	}
 	cfg := client.Config{Servers: []string{address}}
 	if err := p.addCredentials(c, &f.credentials, &cfg); err != nil {
@@ -127,7 +129,7 @@ func (p *program) runningLog(c *urfave.Context, address string, f *inspectFlags)
 	}
 	cl, err := client.NewAPI(cfg)
 	if err != nil {
-		return wire.Log{}, err
+		return wire.Log{}, fmt.Errorf("%w; this command takes the scheme of the address from %s", err, serversVariable)
 	}
 	defer cl.Close()
 	return cl.Log(c.Context, address, f.from, f.limit)

@@ -112,8 +112,12 @@ func TestDefaultQuota_LeavesRoomForTheRestOfTheNode(t *testing.T) {
 			t.Errorf("%+v: the quota is %d", c, got)
 		}
 	}
+}
+
+func TestDefaultQuota_FitsThisMachine(t *testing.T) {
+	const mb = 1_000_000
 	memory := leastMemory(memlimit.FromCgroup, memlimit.FromSystem)
-	if got := defaultQuota(onlyServers("")); got > minQuota && 5*got+200*mb > memory {
+	if got := defaultQuota(onlyServers("")); memory > 240*mb && 5*got+200*mb > memory {
 		t.Errorf("the default quota of %d bytes needs more than the %d bytes of this machine", got, memory)
 	}
 }
