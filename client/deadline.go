@@ -69,6 +69,7 @@ func (v *validity) requestTTL(ttl time.Duration, now time.Time) {
 		}
 		// An earlier change is still pending, and the server may use either TTL. Merge the two
 		// changes: take the shorter TTL, and a start time that does not make the deadline later.
+		// A suspension may then count twice, which only makes the deadline earlier.
 		end := deadline(v.backdate(later(v.confirmed, open.at)), open.ttl)
 		now = earlier(now, end.Add(margin(ttl)-ttl))
 	}

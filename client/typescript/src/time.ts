@@ -2,9 +2,10 @@
 // the timer of keepAlive, which every pending call holds.
 //
 // While a machine is suspended, performance.now() and the timers may stop, but the server's clock
-// does not. On Linux, now() adds the suspensions, so they count like a blocked event loop, also for a
-// request in flight. Elsewhere, only the wall clock shows a suspension. Someone may have set that
-// clock, so it can make a lease uncertain and its renewal due, but never ends it. The races:
+// does not. On Linux, now() adds the suspensions that both the uptime and the wall clock show, so they
+// count like a blocked event loop, also for a request in flight. Elsewhere, only the wall clock shows
+// a suspension. Someone may have set that clock, so it can make a lease uncertain and its renewal
+// due, but never ends it. The races:
 //
 //   - The program checks a lease before any timer has fired. Every check reads the clocks itself.
 //   - The program only waits. The renewer looks for a suspension regularly.
@@ -22,15 +23,20 @@ for (const name of ["dispose", "asyncDispose"]) {
 
 /** os.uptime() advances in steps of 10 ms, so a smaller difference may be noise. */
 const MIN_SUSPENSION_MS = 20;
+const MAX_READING_MS = 5;
 
 /**
  * Returns how far the wall clock and the system's uptime are ahead of the monotonic clocks. The wall
  * clock is read before and after the uptime, so that it sees every suspension that the uptime sees.
  */
-function readLeads(): { wallBefore: number; uptime: number; wallAfter: number } {
-  const wallBefore = Date.now() - performance.now();
+function readLeads(attempts = 3): { wallBefore: number; uptime: number; wallAfter: number } {
+  const begun = performance.now();
+  const wallBefore = Date.now() - begun;
   const uptime = process.platform === "linux" ? (os.uptime() - process.uptime()) * 1000 : 0;
-  return { wallBefore, uptime, wallAfter: Date.now() - performance.now() };
+  const wallAfter = Date.now() - performance.now();
+  // A pause of the process between two clocks would hide that much of a suspension.
+  const wasPaused = performance.now() - begun > MAX_READING_MS;
+  return wasPaused && attempts > 1 ? readLeads(attempts - 1) : { wallBefore, uptime, wallAfter };
 }
 
 let leads = readLeads();

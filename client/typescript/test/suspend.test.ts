@@ -64,6 +64,19 @@ test("a jump of only the uptime ends no lease, and hides no later suspension", a
   assert.equal(lease.state, "lost");
 });
 
+test("a pause while the clocks are read hides no part of a suspension", async (t) => {
+  const laptop = new Laptop(t, "linux");
+  const lease = await laptop.acquire();
+  let pausedMs = 0;
+  process.uptime = () => {
+    if (pausedMs === 0) laptop.now += pausedMs = 4000;
+    return pausedMs / 1000;
+  };
+  os.uptime = () => (sleptMs + pausedMs) / 1000;
+  laptop.suspend(6000);
+  assert.equal(lease.state, "lost");
+});
+
 test("suspensions add up", async (t) => {
   const laptop = new Laptop(t, "linux");
   const lease = await laptop.acquire();
