@@ -46,7 +46,7 @@ let suspendedMs = 0;
 /**
  * Returns for how long the machine has certainly been suspended since this module was loaded. Both
  * clocks must show a suspension, because each can also jump by itself: someone sets the wall clock,
- * a test replaces the uptime, or Node.js falls back from a container's uptime to that of its host.
+ * a test replaces the uptime, or Node.js falls back from a container's uptime to its host's uptime.
  */
 export function suspended(): number {
   // os.uptime() reads a file, so it is called at most once in each millisecond of the wall clock.
