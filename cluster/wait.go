@@ -29,10 +29,6 @@ func (l *leadership) acquireWaiting(ctx, bounded context.Context, c lease.Acquir
 	default:
 		out, err = l.awaitTurn(ctx, conn)
 	}
-	if err == nil {
-		// The field Answered is deprecated, but older callers still call it, so it must not be nil.
-		out.Answered = func(bool) {}
-	}
 	if ctx.Err() != nil {
 		conn.Close(expiry.HungUp)
 	} else {

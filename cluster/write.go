@@ -150,8 +150,4 @@ type Outcome struct {
 	ClusterID string
 	// Waited is the time that the request spent in the lease's queue, or 0 if it did not wait.
 	Waited time.Duration
-	// Answered is nil or a function that does nothing.
-	//
-	// Deprecated: A grant lasts whether or not its response reaches the client.
-	Answered func(written bool)
 }

@@ -244,17 +244,6 @@ func ReplaceFile(path string, fill func(*os.File) error) error {
 	return syncDir(filepath.Dir(path))
 }
 
-// KeepAccess gives f the owner, group and permissions of the file that f is about to replace, so
-// that the same users can read it. Only root can keep another user's ownership. If the group cannot
-// be kept either, the permissions are reduced, so that they do not pass to a different group.
-//
-// Deprecated: [ReplaceFile] does this by itself.
-func KeepAccess(f *os.File, old fs.FileInfo) error {
-	const unknownPath = ""
-	_, err := replace.KeepAccess(f, unknownPath, old)
-	return err
-}
-
 // cause removes the path from an error of package os, because the messages of this package already
 // name the file.
 func cause(err error) error {

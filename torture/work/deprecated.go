@@ -1,6 +1,0 @@
-package work
-
-// Player is one client of the cluster.
-//
-// Deprecated: Use [Worker].
-type Player = Worker
