@@ -231,7 +231,7 @@ func (m *changer) handleJoin(ctx context.Context, from transport.Hello) transpor
 	if other, ok := errors.AsType[*NotLeader](err); ok {
 		response.Leader = other.Leader.Address
 	} else if stale, ok := errors.AsType[*StaleError](err); ok {
-		response.RunningAt, response.Waiting = stale.Address, err.Error() // Earlier versions only wait.
+		response.RunningAt, response.Waiting = stale.Address, err.Error()
 	} else if taken := m.node.members.CheckNotTaken(m.node.replica.Servers(), from); taken != nil {
 		response.Waiting = taken.Error() // The operator must act, whether or not there is a leader.
 	} else {

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -8,7 +9,6 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
-	"leasehold/transport"
 )
 
 // While a removal waits for a voter that is down, a voter that has responded crashes.
@@ -131,31 +131,45 @@ func TestMembers_AboutToBePromoted_DoesNotWaitForARemoval(t *testing.T) {
 	})
 }
 
-// No node can join while a member runs the first released version. That also holds while the member
-// is down, and after every other node has restarted.
-func TestJoin_OlderMemberIsDown_Waits(t *testing.T) {
+// A node that reports no level is too old to be a peer, whichever of the two nodes dials.
+func TestMember_WithoutALevel_IsRefusedUntilItIsUpgraded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := clustertest.New(t, 3, clustertest.Options{})
-		transfer(t, c, "n1")
+		isOld := false
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if cfg.ID == "n3" && isOld {
+				cfg.ReportLevel(0)
+			}
+			if cfg.ID == "n4" {
+				cfg.Join = []string{clustertest.AddressOf("n3")}
+			}
+		}})
+		n1 := transfer(t, c, "n1")
 		c.Stop("n3")
-		id := c.Disk("n3").Identity()
-		older := impostor(t, c, id.Address, transport.Hello{
-			ID: "n3", Address: id.Address, Incarnation: id.Incarnation, Founders: id.Founders, Formed: true, Running: true,
-		})
-		time.Sleep(2 * time.Second)
-		older.Close()
-		for _, id := range []string{"n1", "n2"} {
-			c.Crash(id)
-			c.Start(id)
+		isOld = true
+		n3 := c.Start("n3")
+		mustAcquire(t, n1, acquire("job", "alice", "1", time.Hour))
+		time.Sleep(3 * time.Second)
+		if token(n3, "job") != 0 {
+			t.Error("the leader has replicated a grant to n3")
 		}
-		c.Leader()
+		for n, peer := range map[*cluster.Node]string{n1: "n3", n3: "n1"} {
+			if slices.ContainsFunc(n.Status().Peers, func(p cluster.PeerStatus) bool { return p.ID == peer && p.Reachable }) {
+				t.Errorf("%s counts %s as reachable", n.ID(), peer)
+			}
+		}
+
+		c.Stop("n1")
+		c.Stop("n2")
 		c.Add("n4")
 		n4 := c.Start("n4")
-		time.Sleep(5 * time.Second)
-		if s := n4.Status(); s.Role != cluster.Starting || !strings.Contains(s.Waiting, "n3 runs a version") {
-			t.Errorf("n4 has the status %+v, want it to wait for the upgrade of n3", s)
+		c.Until("n4 names the upgrade step", func() bool { return strings.Contains(n4.Status().Waiting, "stop all nodes and upgrade") })
+
+		c.Stop("n3")
+		isOld = false
+		for _, id := range threeNodes {
+			c.Start(id)
 		}
-		c.Start("n3")
+		c.Until("n3 has the grant", func() bool { return token(c.Node("n3"), "job") != 0 })
 		untilMembers(c, "n1 voter, n2 voter, n3 voter, n4 nonvoter")
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
 	"leasehold/keys"
+	"leasehold/lease"
 	"leasehold/transport"
 )
 
@@ -46,6 +47,7 @@ func (f *keyFiles) options() clustertest.Options {
 // stranger returns a transport outside the cluster that identifies itself with the given hello.
 func stranger(t *testing.T, c *clustertest.Cluster, hello transport.Hello) *transport.Transport {
 	t.Helper()
+	hello.Level = lease.MaxLevel
 	tr, err := transport.Open(transport.Config{
 		Address: "stranger:1", Network: c.Net.Host("stranger:1"),
 		Self:  func() transport.Hello { return hello },
@@ -103,7 +105,7 @@ func TestCredential_ImpersonatingAMember_IsRefused(t *testing.T) {
 		c.Start("n2") // it has never heard from n3
 		transfer(t, c, "n1")
 
-		hello.Keys = "" // An older version does not send this field.
+		hello.Keys = "" // A connecting node cannot avoid the check by claiming to have no keys.
 		for _, credential := range []string{"", "guessed", ring.NodeCredential()} {
 			hello.Credential = credential
 			tr := stranger(t, c, hello)
@@ -124,7 +126,6 @@ func TestCredential_ImpersonatingAMember_IsRefused(t *testing.T) {
 	})
 }
 
-// To the others, a node without keys looks the same as one that runs an older version.
 func TestCredential_MembersWithDifferentKeys_WorkTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var files keyFiles

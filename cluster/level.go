@@ -74,7 +74,7 @@ func (n *Node) obstaclesTo(level int, since time.Time) (obstacles []string, isFi
 		case id != n.cfg.ID && !c.Asked.After(since):
 			obstacles = append(obstacles, id+" does not respond (start it or remove it)")
 			isFinal = isFinal && !c.ConnRefusedAt.Before(since)
-		case replica.LevelOf(c.Hello) < level:
+		case c.Hello.Level < level:
 			obstacles = append(obstacles, id+" runs an older version")
 		}
 	}

@@ -168,8 +168,9 @@ func TestLives_KeysChangedSinceTheRestore_OldSiteStops(t *testing.T) {
 	})
 }
 
-// An old site that runs 787b9151 gives way only if the credential of the probe is exactly this hash.
-func TestLives_Probe_KeepsTheProofThatEarlierVersionsCheck(t *testing.T) {
+// Without admin keys, an old site gives way only if the credential of the probe is exactly this hash. That
+// site may still run the last release, so the hash must not change.
+func TestLives_Probe_KeepsTheFormatOfItsProof(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var files keyFiles
 		ring := files.set(t, "a", "n1")

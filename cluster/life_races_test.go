@@ -10,32 +10,9 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
-	"leasehold/transport"
 )
 
 // The tests in this file let two lives meet in unusual states. life_sites_test.go has the ordinary cases.
-
-// One machine of the earlier life runs 0e9b3058, which reports neither a level nor a missing quorum.
-func TestLives_ForgottenOldVersion_DoesNotPreventARollingRestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSites(t, 3)
-		old := s.Disk("n2").Identity()
-		s.crashFirst()
-		s.restore(s.backup(), secondSite, firstSite...)
-		s.listen(old.Address, func() transport.Hello {
-			return transport.Hello{
-				ID: old.ID, Address: old.Address, Incarnation: old.Incarnation, ClusterID: old.ClusterID,
-				Founders: old.Founders, Listed: old.FoundersAt, Formed: true, Running: true, LastIndex: 10, AddressSince: 1,
-			}
-		})
-		for _, address := range secondSite {
-			s.close(address)
-			s.open(address)
-			time.Sleep(5 * time.Second)
-		}
-		s.mustGrantOnlyAt(secondSite...)
-	})
-}
 
 // The restored node once had a second member, which is down.
 func TestLives_RestoredNodeWithADeadNonvoter_DoesNotStopTheMajority(t *testing.T) {

@@ -136,7 +136,7 @@ func (s *sites) mustGrantOnlyAt(addresses ...string) {
 	}
 }
 
-// listen accepts connections as a node of an earlier version does, which never stops when it is probed.
+// listen accepts connections as a node with other admin keys does, which does not stop when it is probed.
 func (s *sites) listen(address string, hello func() transport.Hello) (probes *atomic.Int64) {
 	probes = new(atomic.Int64)
 	node, err := transport.Open(transport.Config{
@@ -325,34 +325,29 @@ func TestLives_TwoRestoredNodesStartTogether_OneStarts(t *testing.T) {
 }
 
 // The restored cluster stops if a life that ignores its probes may grant leases, and only then.
-func TestLives_EarlierVersionKeepsItsQuorum_RestoredClusterStops(t *testing.T) {
+func TestLives_EarlierLifeKeepsItsQuorum_RestoredClusterStops(t *testing.T) {
 	if testing.Short() {
 		t.Skip("two clusters take long to simulate; make check runs it")
 	}
 	for name, tt := range map[string]struct {
-		level                       int
-		noQuorum, appends, mustStop bool
+		level              int
+		noQuorum, mustStop bool
 	}{
-		"it reports a quorum":           {level: 2, mustStop: true},
-		"it reports no quorum":          {level: 2, noQuorum: true},
-		"it reports nothing":            {},
-		"it reports nothing but writes": {appends: true, mustStop: true},
+		"it reports a quorum":        {level: 2, mustStop: true},
+		"it reports no quorum":       {level: 2, noQuorum: true},
+		"it is too old to be a peer": {mustStop: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newSites(t, 3)
-				old, returned := s.Disk("n1").Identity(), time.Now()
+				old := s.Disk("n1").Identity()
 				s.crashFirst()
 				s.restore(s.backup(), secondSite, firstSite...)
 				s.listen(old.Address, func() transport.Hello {
-					h := transport.Hello{
+					return transport.Hello{
 						ID: old.ID, Address: old.Address, Incarnation: old.Incarnation, ClusterID: old.ClusterID, Founders: old.Founders,
 						Formed: true, Running: true, LastIndex: 10, Level: tt.level, NoQuorum: tt.noQuorum,
 					}
-					if tt.appends {
-						h.LastIndex += uint64(time.Since(returned) / time.Second)
-					}
-					return h
 				})
 				time.Sleep(15 * time.Second)
 				for address, n := range s.nodes {

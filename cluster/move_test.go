@@ -13,6 +13,7 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
+	"leasehold/lease"
 	"leasehold/transport"
 )
 
@@ -342,6 +343,7 @@ func TestMove_ByAnEarlierVersion(t *testing.T) {
 // impostor opens a transport that identifies itself with the given hello, but runs no node.
 func impostor(t *testing.T, c *clustertest.Cluster, listenAt string, hello transport.Hello) *transport.Transport {
 	t.Helper()
+	hello.Level = lease.MaxLevel
 	node, err := transport.Open(transport.Config{
 		Address: listenAt, Network: c.Net.Host(listenAt),
 		Self: func() transport.Hello { return hello }, Admit: func(string, transport.Hello) error { return nil },
@@ -365,12 +367,9 @@ func TestMove_DoubtfulRequest_IsRefused(t *testing.T) {
 		"a proper request":       {func(*transport.Hello) {}, movedAddress, ""},
 		"no node at the address": {func(*transport.Hello) {}, "elsewhere:8000", "cannot reach the new address"},
 		"another directory":      {func(h *transport.Hello) { h.Replaces = "other" }, movedAddress, "another data directory"},
-		"an earlier version": {func(h *transport.Hello) {
+		"the same incarnation": {func(h *transport.Hello) {
 			h.Incarnation, h.Replaces, h.MemberSince = h.Replaces, "", 1
-		}, movedAddress, "upgrade it"},
-		"an earlier version that names its old address": {func(h *transport.Hello) {
-			h.Incarnation, h.Replaces, h.MemberSince, h.MovingFrom = h.Replaces, "", 1, old
-		}, movedAddress, "upgrade it"},
+		}, movedAddress, "cannot keep its incarnation"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -90,7 +90,7 @@ func frontOfQueue(t *lease.Table, name string) (front []*lease.Waiter) {
 }
 
 // Leases reads a page of the leases and slots that are held or in a lock delay. It omits a shared lease
-// itself, because older clients reject a whole page if it contains a state that they do not know.
+// itself, as the API documents, so that every item of a page has a grant or a lock delay.
 func (n *Node) Leases(ctx context.Context, q LeaseQuery, c Consistency) (LeasePage, Read, error) {
 	var page LeasePage
 	if q.Limit < 1 || q.Limit > MaxPage {

@@ -291,9 +291,8 @@ func TestRestore_OldNodesStayApart(t *testing.T) {
 	})
 }
 
-// A node of the first release does not check whether its peer belongs to the same life of the
-// cluster, that is, to the same restore (see membership/life.go). So the node that accepts the connection must
-// check.
+// The node that accepts a connection checks that its peer belongs to the same life of the cluster, that
+// is, to the same restore (see membership/life.go).
 func TestNode_RefusesAnotherLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
@@ -301,7 +300,7 @@ func TestNode_RefusesAnotherLife(t *testing.T) {
 		for incarnation, refused := range map[string]bool{c.Disk("n1").Identity().Incarnation: false, "another": true} {
 			from := transport.Hello{
 				ID: "n9", Address: "n9:8000", Incarnation: "x", ClusterID: n1.Status().ClusterID, Formed: true,
-				Founders: map[string]string{"n1": incarnation, "n9": "x"},
+				Founders: map[string]string{"n1": incarnation, "n9": "x"}, Level: lease.MaxLevel,
 			}
 			node, err := transport.Open(transport.Config{
 				Address: from.Address, Network: c.Net.Host(from.Address),
@@ -322,8 +321,8 @@ func TestNode_RefusesAnotherLife(t *testing.T) {
 	})
 }
 
-// A node of an earlier version that is still running from before a restore tells the members of the
-// restored cluster that they have been removed. They must ignore that and keep running.
+// A node from before a restore tells the members of the restored cluster that they have been removed.
+// They must ignore that and keep running.
 func TestNode_RemovedFromAnotherLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})

@@ -229,7 +229,7 @@ func TestUpgradeGate(t *testing.T) {
 		old := map[string]bool{"n3": true, "n4": true}
 		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			if old[cfg.ID] {
-				cfg.ReportPreviousLevel()
+				cfg.ReportLevel(1)
 			}
 		}})
 		n := transfer(t, c, "n1")

@@ -226,8 +226,8 @@ func (n *Node) Members() Members {
 		s.Reachable, s.LastHeard = n.peers.lastHeard(member.ID)
 		if member.ID == n.cfg.ID {
 			s.Level = n.level()
-		} else if s.LastHeard >= 0 {
-			s.Level = replica.LevelOf(n.peers.contact(member.ID).Hello)
+		} else {
+			s.Level = n.peers.contact(member.ID).Hello.Level
 		}
 		voter := member.Suffrage == "voter"
 		if voter {

@@ -64,14 +64,9 @@ func (t *Transport) DialRaft(ctx context.Context, to Member, address string) (ne
 	defer context.AfterFunc(t.ctx, func() { cancel(net.ErrClosed) })()
 	var reason error // error of the latest attempt that was not merely interrupted by ctx
 	for {
-		c, peer, err := t.dial(ctx, Target{Member: to, Address: address}, kindRaft)
+		c, _, err := t.dial(ctx, Target{Member: to, Address: address}, kindRaft)
 		if err == nil {
-			raftConn := &idleTimeoutConn{conn: c}
-			if peer.Progress && t.cfg.Self().Progress {
-				raftConn.reports = bufio.NewReader(c)
-				raftConn.reportsInstall = peer.InstallProgress
-			}
-			return raftConn, nil
+			return &idleTimeoutConn{conn: c, reports: bufio.NewReader(c)}, nil
 		}
 		if reason == nil || ctx.Err() == nil {
 			reason = err
@@ -93,8 +88,8 @@ type Target struct {
 	// Endpoint is one of the results of [Transport.Resolve] for Address. If it is empty, the dial
 	// may use any of the results.
 	Endpoint string
-	// Member is the node that is expected at Address. Any other node refuses the connection. The
-	// dialer also checks the response, because older releases ignore the "to" field of a preamble.
+	// Member is the node that is expected at Address. Any other node refuses the connection, and
+	// the dialer also checks the response.
 	Member Member
 	// RoundTrip limits each round trip of the dial, but not the DNS lookup. 0 means no limit.
 	RoundTrip time.Duration
@@ -181,9 +176,8 @@ func (t *Transport) tryDial(ctx context.Context, to Target, kind byte) (*conn, H
 	if err == nil {
 		err = to.Member.check(hello)
 	}
-	if err == nil && t.cfg.Expect != nil {
-		channel, _ := frame{kind: kind}.channel()
-		err = t.cfg.Expect(channel, address, hello)
+	if err == nil && to.Member.ID != "" && t.cfg.CheckMember != nil {
+		err = t.cfg.CheckMember(hello)
 	}
 	if err != nil {
 		c.Close()

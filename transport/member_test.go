@@ -35,8 +35,7 @@ func TestDial_NamedMember_IsRefusedByOtherNodes(t *testing.T) {
 	})
 }
 
-// An older release ignores the member that a preamble names and accepts the connection, so the
-// dialer must check who responded.
+// The dialer checks who responded, even if that node has accepted a preamble that names another member.
 func TestDial_NamedMember_ChecksWhoResponds(t *testing.T) {
 	accepted, err := newFrame(kindOK, Hello{ID: "n2", Incarnation: "a"})
 	if err != nil {

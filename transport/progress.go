@@ -14,7 +14,7 @@ import (
 // connection therefore limits the time without progress instead of the total time.
 //
 // The sender cannot see that progress by itself, because a proxy may accept a whole request
-// immediately. So the receiver reports it, if both nodes set [Hello.Progress]:
+// immediately. So the receiver reports it:
 //
 //	dialer     request ══════════════════════════════▶
 //	receiver             ◀── 0xc1   ◀── 0xc1   ◀── 0xc1   ◀── response
@@ -39,8 +39,8 @@ const (
 	installTimePerByte = 20 * time.Microsecond
 )
 
-// reportingConn is the receiver's end of a Raft connection with progress reports. Raft reads a whole
-// request before it writes the response, so Read and Write are never concurrent.
+// reportingConn is the receiver's end of a Raft connection. Raft reads a whole request
+// before it writes the response, so Read and Write are never concurrent.
 //
 //	idle ──Read──▶ receiving ──Write──▶ idle
 //	                 │   ▲
@@ -113,7 +113,7 @@ func (c *reportingConn) stopReports() {
 	}
 }
 
-// idleTimeoutConn is the dialer's end of a Raft connection. With progress reports, it has these states:
+// idleTimeoutConn is the dialer's end of a Raft connection. It has these states:
 //
 //	idle ──Write──▶ sending ──Read──▶ awaiting ──first byte of the response──▶ idle
 //
@@ -125,11 +125,9 @@ type idleTimeoutConn struct {
 	timeout  atomic.Int64 // duration of the most recent deadline, or 0 if there is no deadline
 	written  atomic.Int64 // bytes of the current request; 0 while idle
 
-	// These fields are used only with progress reports, when Read and Write are never concurrent.
-	reports *bufio.Reader // nil if the receiver sends no reports
-	awaited chan error    // result of the goroutine; nil if none was started
-
-	reportsInstall bool // the receiver sends reports while it installs a snapshot
+	// These fields need no lock, because Raft's calls of Read and Write are never concurrent.
+	reports *bufio.Reader
+	awaited chan error // result of the goroutine; nil if none was started
 }
 
 // LastProgress returns when a slow request on this connection last made progress, or the zero time.
@@ -157,21 +155,13 @@ func (c *idleTimeoutConn) extendDeadline() error {
 	if timeout <= 0 {
 		return nil
 	}
-	// A receiver that is silent while it installs a snapshot gets all the time that Raft allows.
-	if isSending := c.written.Load() > 0; isSending || c.reportsInstall {
-		timeout = min(timeout, maxSilence)
-	}
-	return c.conn.SetDeadline(time.Now().Add(timeout))
+	return c.conn.SetDeadline(time.Now().Add(min(timeout, maxSilence)))
 }
 
 // Write writes p in chunks and extends the deadline after each chunk.
 func (c *idleTimeoutConn) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
-		switch {
-		case c.written.Load() < bytesPerDeadline:
-		case c.reports == nil: // The bytes that the socket has accepted are the only sign of progress.
-			c.progress.Store(new(time.Now()))
-		case c.awaited == nil:
+		if c.written.Load() >= bytesPerDeadline && c.awaited == nil {
 			awaited := make(chan error, 1)
 			c.awaited = awaited
 			go func() { awaited <- c.awaitResponse() }()
@@ -189,13 +179,8 @@ func (c *idleTimeoutConn) Write(p []byte) (written int, err error) {
 
 func (c *idleTimeoutConn) Read(p []byte) (int, error) {
 	isFirst := c.written.Swap(0) > 0
-	if isFirst && time.Duration(c.timeout.Load()) > maxSilence {
-		_ = c.extendDeadline() // If this fails, the Read fails too.
-	}
 	var err error
 	switch {
-	case c.reports == nil:
-		return c.conn.Read(p)
 	case c.awaited != nil:
 		err, c.awaited = <-c.awaited, nil
 	case isFirst:

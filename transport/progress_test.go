@@ -99,28 +99,21 @@ func TestTransport_Raft_SlowLink(t *testing.T) {
 // connection, and a long installation must not look like silence.
 func TestTransport_Raft_SilenceDuringSnapshot(t *testing.T) {
 	const timeout, size = 2 * time.Minute, 4 << 20
-	current := Hello{Progress: true, InstallProgress: true}
 	for _, tc := range []struct {
 		name      string
-		far       Hello
 		read      int64         // bytes that reach the receiver
 		install   time.Duration // time until the receiver responds
 		want      error
 		wantAfter time.Duration // give or take a second
 	}{
-		{"long installation", current, size, time.Minute, nil, time.Minute},
-		{"long installation in an earlier version", Hello{}, size, time.Minute, nil, time.Minute},
-		{"long installation in a version that reports only data", Hello{Progress: true}, size, time.Minute, nil, time.Minute},
-		{"installation hangs", current, size, time.Hour, os.ErrDeadlineExceeded, size*installTimePerByte + maxSilence},
-		{"data stops", current, 0, time.Hour, os.ErrDeadlineExceeded, maxSilence},
-		{"data stops in an earlier version", Hello{}, size / 2, time.Hour, os.ErrDeadlineExceeded, maxSilence},
+		{"long installation", size, time.Minute, nil, time.Minute},
+		{"installation hangs", size, time.Hour, os.ErrDeadlineExceeded, size*installTimePerByte + maxSilence},
+		{"data stops", 0, time.Hour, os.ErrDeadlineExceeded, maxSilence},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := memory.New()
-				tc.far.ID = "n2"
-				near := openWithReports(t, m, "n1", true)
-				far := open(t, "n2", m.Host("n2:1"), "n2:1", func(cfg *Config) { cfg.Self = func() Hello { return tc.far } })
+				near, far := open(t, "n1", m.Host("n1:1"), "n1:1"), open(t, "n2", m.Host("n2:1"), "n2:1")
 				var receiver sync.WaitGroup
 				defer receiver.Wait()
 				receiver.Go(func() {
@@ -148,33 +141,24 @@ func TestTransport_Raft_SilenceDuringSnapshot(t *testing.T) {
 	}
 }
 
-// openWithReports opens the transport of a node that supports progress reports if reports is true.
-func openWithReports(t *testing.T, m *memory.Network, id string, reports bool) *Transport {
-	return open(t, id, m.Host(id+":1"), id+":1", func(cfg *Config) {
-		cfg.Self = func() Hello { return Hello{ID: id, Progress: reports, InstallProgress: reports} }
-	})
-}
-
 // The receiver reads a request slowly, as if through a proxy. Writes of the large request block for
 // longer than the timeout, and the small request fits into the buffer of the network.
 func TestTransport_Raft_ProgressReportsExtendTheDeadline(t *testing.T) {
 	const timeout, pieceSize = 5 * time.Second, 1000
 	response := []byte{1, progressByte}
 	for _, tc := range []struct {
-		name                          string
-		size                          int
-		nearReports, farReports, stop bool
+		name string
+		size int
+		stop bool
 	}{
-		{"small request", 10_000, true, true, false},
-		{"large request", 150_000, true, true, false},
-		{"receiver stops reading", 150_000, true, true, true},
-		{"dialer of an earlier version", 10_000, false, true, false},
-		{"receiver of an earlier version", 10_000, true, false, false},
+		{"small request", 10_000, false},
+		{"large request", 150_000, false},
+		{"receiver stops reading", 150_000, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := memory.New()
-				near, far := openWithReports(t, m, "n1", tc.nearReports), openWithReports(t, m, "n2", tc.farReports)
+				near, far := open(t, "n1", m.Host("n1:1"), "n1:1"), open(t, "n2", m.Host("n2:1"), "n2:1")
 				var receiver sync.WaitGroup
 				defer receiver.Wait()
 				receiver.Go(func() {
@@ -197,7 +181,7 @@ func TestTransport_Raft_ProgressReportsExtendTheDeadline(t *testing.T) {
 					if _, err = c.Write(make([]byte, tc.size)); err == nil {
 						_, err = io.ReadFull(c, got)
 					}
-					if !tc.nearReports || !tc.farReports || tc.stop {
+					if tc.stop {
 						if !errors.Is(err, os.ErrDeadlineExceeded) {
 							t.Errorf("got %v and %v, want a timeout", got, err)
 						}

@@ -60,7 +60,7 @@ type Folder struct {
 	Path   string
 	Logger hclog.Logger
 	// Database selects the format of a new data directory. If it is true, the log is stored in
-	// raft.db, the format that older releases can read. It has no effect on an existing directory.
+	// raft.db instead of in segments. It has no effect on an existing directory.
 	Database bool
 }
 

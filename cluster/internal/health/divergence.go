@@ -28,8 +28,8 @@ import (
 //
 // A node stops if its state differs from the state of a majority of the voters. Without such a
 // majority it is impossible to tell which node is wrong, so the difference is only logged and
-// counted. A peer does not count toward the majority if it no longer responds, or if it sends no
-// marks, as in older versions. If a majority has a wrong state, the correct node stops.
+// counted. A peer does not count toward the majority if it no longer responds. If a majority has a
+// wrong state, the correct node stops.
 //
 // The nodes compare their hashes five times per second. A node updates its hash only when an entry changes
 // the state, so memory that is corrupted later goes unnoticed until it affects the result of another entry.

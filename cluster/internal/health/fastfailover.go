@@ -70,7 +70,7 @@ const (
 	// to an eighth of the suspicion's age, so a long suspicion sends few probes.
 	minSuspicionPause = time.Millisecond
 	// reportGrace is how long a majority waits for the remaining voters after a crash. They may
-	// never report, because they are frozen, have the feature turned off, or run an older version.
+	// never report, because they are frozen or have the feature turned off.
 	reportGrace = 50 * time.Millisecond
 )
 

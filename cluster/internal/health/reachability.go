@@ -16,9 +16,8 @@ import (
 // then withdraws, which means that it stops leading and starts no elections (watchdog.go).
 //
 // A node counts as unreachable only if other nodes report that, not because it receives no probes.
-// So older versions, which report nothing, never cause a withdrawal. A node also withdraws only if
-// another voter can take over. If the other voters cannot form a majority without it, the node may
-// still be able to serve some clients.
+// A node also withdraws only if another voter can take over. If the other voters cannot form a
+// majority without it, the node may still be able to serve some clients.
 
 // unreachableLimit is how long a node may be unreachable before it withdraws. It leaves time for
 // peers to connect to a node that has just started or moved, even if a name lookup takes 5 s.

@@ -172,9 +172,6 @@ func (m *Manager) requestAdmission(ctx context.Context, addresses []string) (_ *
 			if m.HandleRefusal(refused); m.node.Err() != nil {
 				return nil, "", m.node.Err()
 			}
-			if isFirstRelease(refused.From) {
-				waiting = errFirstRelease(refused.From.ID).Error()
-			}
 		}
 		switch {
 		case err != nil:
@@ -197,7 +194,11 @@ func (m *Manager) requestAdmission(ctx context.Context, addresses []string) (_ *
 // sendJoin sends one join request. It probes first, because a redirect may name a leader that has
 // just become unreachable, and a probe times out sooner.
 func (m *Manager) sendJoin(ctx context.Context, address string) (transport.Admission, transport.Hello, error) {
-	if _, err := m.probe(ctx, address); err != nil {
+	probed, err := m.probe(ctx, address)
+	if err == nil {
+		err = CheckRelease(probed)
+	}
+	if err != nil {
 		return transport.Admission{}, transport.Hello{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)

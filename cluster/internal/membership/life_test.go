@@ -10,23 +10,20 @@ import (
 
 func TestGivesWay_FollowsTheTable(t *testing.T) {
 	others := map[string]transport.Hello{
-		"starting":       {Level: 2},
-		"starting alone": {Level: 2, Alone: true},
-		"minority":       {Level: 2, Running: true, NoQuorum: true},
-		"lone non-voter": {Level: 2, Running: true, NoQuorum: true, Alone: true},
-		"single node":    {Level: 2, Running: true, Alone: true},
-		"majority":       {Level: 1, Running: true},
-		"early starting": {},
-		"early running":  {Running: true}, // It does not say whether it has a quorum or is alone.
+		"starting":       {},
+		"starting alone": {Alone: true},
+		"minority":       {Running: true, NoQuorum: true},
+		"lone non-voter": {Running: true, NoQuorum: true, Alone: true},
+		"single node":    {Running: true, Alone: true},
+		"majority":       {Running: true},
 	}
 	// Each cell of the table lists the other nodes for which this node stops.
 	var (
-		always        = []string{"starting", "starting alone", "early starting", "minority", "lone non-voter", "single node", "majority", "early running"}
-		ifItRuns      = []string{"minority", "lone non-voter", "single node", "majority", "early running"}
-		withQuorum    = []string{"single node", "majority", "early running"}
-		withMajority  = []string{"majority", "early running"}
-		knownMajority = []string{"majority"}
-		never         []string
+		always       = []string{"starting", "starting alone", "minority", "lone non-voter", "single node", "majority"}
+		ifItRuns     = []string{"minority", "lone non-voter", "single node", "majority"}
+		withQuorum   = []string{"single node", "majority"}
+		withMajority = []string{"majority"}
+		never        []string
 	)
 	for _, row := range []struct {
 		name           string
@@ -34,8 +31,8 @@ func TestGivesWay_FollowsTheTable(t *testing.T) {
 		later, earlier []string
 	}{
 		{"has not run since its restore", justRestored, ifItRuns, always},
-		{"starts, and finds no quorum", startsWithoutQuorum, ifItRuns, knownMajority},
-		{"runs as the only member", onlyMember, withQuorum, knownMajority},
+		{"starts, and finds no quorum", startsWithoutQuorum, ifItRuns, withMajority},
+		{"runs as the only member", onlyMember, withQuorum, withMajority},
 		{"runs with other members", anyOtherNode, withMajority, never},
 	} {
 		for name, other := range others {

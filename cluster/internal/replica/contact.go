@@ -72,6 +72,3 @@ func Sleep(ctx context.Context, d time.Duration) error {
 		return ctx.Err()
 	}
 }
-
-// LevelOf returns the level of the node that sent h. The versions without levels send none.
-func LevelOf(h transport.Hello) int { return max(h.Level, 1) }
