@@ -20,56 +20,39 @@ var millis = rapid.Custom(func(t *rapid.T) time.Duration {
 	return time.Duration(rapid.Int64Range(0, math.MaxInt64/int64(time.Millisecond)).Draw(t, "ms")) * time.Millisecond
 })
 
-// anyCommand draws every kind of command with any fields.
+// anyCommand draws every kind of command. Reflection fills the fields, so a field that is added later
+// fails the round trip unless it is encoded, or cleared here on purpose.
 var anyCommand = rapid.Custom(func(t *rapid.T) lease.Command {
-	text := func(label string) string { return rapid.String().Draw(t, label) }
-	number := func(label string) uint64 { return rapid.Uint64().Draw(t, label) }
-	switch rapid.IntRange(1, 12).Draw(t, "kind") {
-	case 1:
-		return lease.Lead{Node: text("node"), Address: text("address"), ClusterID: text("cluster")}
-	case 2:
-		return lease.Acquire{
-			Name: text("name"), Holder: text("holder"), RequestID: text("request"),
-			TTL: millis.Draw(t, "ttl"), Wait: millis.Draw(t, "wait"), LockDelay: millis.Draw(t, "lock delay"),
-			Value: text("value"), Reclaim: rapid.Bool().Draw(t, "reclaim"),
+	switch c := rapid.OneOf(
+		filled[lease.Lead](), filled[lease.Acquire](), filled[lease.Renew](), filled[lease.RenewMany](),
+		filled[lease.Release](), filled[lease.Expire](), filled[lease.Reopen](), filled[lease.Abandon](),
+		filled[lease.Revoke](), filled[lease.Write](), filled[lease.Admit](),
+	).Draw(t, "command").(type) {
+	case lease.Acquire:
+		c.Slots = rapid.IntRange(1, lease.MaxSlots).Draw(t, "slots")
+		if rapid.Bool().Draw(t, "without slots") {
+			c.Slots, c.ReclaimToken = 0, 0 // The leader resolves the token, and does not store it.
 		}
-	case 3:
-		renew := lease.Renew{Name: text("name"), Holder: text("holder"), Token: number("token"), TTL: millis.Draw(t, "ttl")}
-		if rapid.Bool().Draw(t, "has value") {
-			value := text("value")
-			renew.Value = &value
-		}
-		return renew
-	case 4:
-		return lease.Release{Name: text("name"), Holder: text("holder"), Token: number("token")}
-	case 5:
-		return lease.Expire{Name: text("name"), Token: number("token"), Renewal: number("renewal"), Term: number("term")}
-	case 6:
-		return lease.Reopen{Name: text("name"), Token: number("token")}
-	case 7:
-		return lease.Abandon{
-			Name: text("name"), Holder: text("holder"), RequestID: text("request"),
-			Place: number("place"), Reason: lease.Reason(text("reason")),
-		}
-	case 11:
-		return lease.Acquire{
-			Name: text("name"), Holder: text("holder"), RequestID: text("request"), TTL: millis.Draw(t, "ttl"),
-			Reclaim: rapid.Bool().Draw(t, "reclaim"), ReclaimToken: number("token"), Slots: rapid.IntRange(1, lease.MaxSlots).Draw(t, "slots"),
-		}
-	case 12:
-		return lease.Admit{Name: text("name")}
-	case 10:
-		many := lease.RenewMany{Holder: text("holder")}
-		for range rapid.IntRange(0, 5).Draw(t, "renewals") {
-			many.Renewals = append(many.Renewals, lease.Renewal{Name: text("name"), Token: number("token")})
-		}
-		return many
-	case 8:
-		return lease.Revoke{Name: text("name"), Token: number("token"), Reason: text("reason"), By: rapid.StringMatching(`[A-Za-z0-9._-]{0,64}`).Draw(t, "by")}
+		return c
+	case lease.Renew:
+		c.UnrenewedSince = nil // The leader checks the condition, and does not store it.
+		return c
+	case lease.RenewMany:
+		c.Renewals = append([]lease.Renewal(nil), c.Renewals...) // An empty list is decoded as nil.
+		return c
+	case lease.Revoke:
+		c.By = rapid.StringMatching(`[A-Za-z0-9._-]{0,64}`).Draw(t, "by")
+		return c
 	default:
-		return lease.Write{Register: text("register"), Value: text("value"), Token: number("token"), Lease: text("lease")}
+		return c
 	}
 })
+
+// filled draws a command of type C with any value in each field.
+func filled[C lease.Command]() *rapid.Generator[lease.Command] {
+	types := map[reflect.Type]*rapid.Generator[any]{reflect.TypeFor[time.Duration](): millis.AsAny()}
+	return rapid.Map(rapid.MakeCustom[C](rapid.MakeConfig{Types: types}), func(c C) lease.Command { return c })
+}
 
 // Encoding and then decoding any command returns the same command.
 func TestEncodeCommand_RoundTrip(t *testing.T) {
