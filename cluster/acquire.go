@@ -20,9 +20,6 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	if err := l.requireUpgradedMembers(bounded, c); err != nil {
-		return Outcome{}, err
-	}
 	if c.Wait > 0 {
 		return l.acquireWaiting(ctx, bounded, c)
 	}

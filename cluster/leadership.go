@@ -133,7 +133,8 @@ func (l *leadership) proposeLead() (lease.Result, error) {
 	}
 	lead := lease.Lead{Node: l.node.cfg.ID, Address: l.node.cfg.Address, ClusterID: clusterID}
 	for {
-		p := l.node.proposer.propose(&proposal{term: l.term, command: lead})
+		p := &proposal{term: l.term, command: lead}
+		l.node.proposer.propose(l.ctx, p)
 		select {
 		case <-p.done:
 		case <-l.ctx.Done():
@@ -155,7 +156,7 @@ func (l *leadership) proposeLead() (lease.Result, error) {
 
 // proposeForKeeper proposes a command that the keeper has decided on, such as an Expire.
 func (l *leadership) proposeForKeeper(c lease.Command, onEnd func(applied bool)) {
-	l.node.proposer.propose(&proposal{term: l.term, command: c, onEnd: onEnd})
+	l.node.proposer.propose(l.ctx, &proposal{term: l.term, command: c, onEnd: onEnd})
 }
 
 // requireLeader returns the current leadership if this node may serve requests. Otherwise the error

@@ -34,10 +34,20 @@ func (n *Node) stateLevel() (level int) {
 	return level
 }
 
-// requireUpgradedMembers returns an error if a member runs a version that would not understand c.
-func (l *leadership) requireUpgradedMembers(ctx context.Context, c lease.Command) error {
-	err := l.node.checkSupport(ctx, lease.LevelOf(c))
-	return l.confirmLeaderIfOverLimit(ctx, err)
+// markUnsupported sets the field refused of each proposal whose command some member would not understand.
+// Every command passes through it. It blocks only the goroutine that proposes, never the proposer's own.
+func (n *Node) markUnsupported(ctx context.Context, proposals []*proposal) {
+	support := make(map[int]error) // by level, so that the members are probed only once
+	for _, p := range proposals {
+		if p.command == nil {
+			continue
+		}
+		level := lease.LevelOf(p.command)
+		if _, checked := support[level]; !checked {
+			support[level] = n.checkSupport(ctx, level)
+		}
+		p.refused = support[level]
+	}
 }
 
 // checkSupport returns a *LimitError unless every member understands the commands of a level. If the

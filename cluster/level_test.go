@@ -45,6 +45,22 @@ func TestUpgradeGate_MemberThatHasJustFallenSilent_BlocksTheFirstSlot(t *testing
 	}
 }
 
+// The gate is in the proposer, so it also stops a command that does not come from a client's acquire.
+func TestUpgradeGate_CoversEveryProposal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if cfg.ID == "n3" {
+				cfg.ReportLevel(1)
+			}
+		}})
+		n1 := transfer(t, c, "n1")
+		err := n1.ProposeInTerm(n1.Raft().CurrentTerm(), lease.Admit{Name: "db"})
+		if refusal := new(cluster.LimitError); !asError(err, &refusal) || refusal.Code != cluster.NotUpgraded {
+			t.Errorf("proposing an Admit of level 2 returned %v, want %s", err, cluster.NotUpgraded)
+		}
+	})
+}
+
 func frequentSnapshots(cfg *cluster.Config) {
 	cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 1, time.Second, 0
 }

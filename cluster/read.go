@@ -187,7 +187,8 @@ func (l *leadership) confirmAll(ctx context.Context) error {
 	if err := l.node.proposer.admit(nil); err != nil {
 		return err
 	}
-	barrier := l.node.proposer.propose(&proposal{term: l.term})
+	barrier := &proposal{term: l.term}
+	l.node.proposer.propose(ctx, barrier)
 	select {
 	case <-barrier.done:
 	case <-ctx.Done():

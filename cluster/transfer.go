@@ -101,8 +101,10 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 	defer n.proposer.inFlight.pause()()
 	// A proposal without a command ends after all writes that were accepted earlier. The time that
 	// they take does not count against the successor.
+	barrier := &proposal{term: l.term}
+	n.proposer.propose(ctx, barrier)
 	select {
-	case <-n.proposer.propose(&proposal{term: l.term}).done:
+	case <-barrier.done:
 	case <-ctx.Done():
 		return &Unsafe{n.cfg.ID + " could not commit its pending writes in time; retry when the cluster is less busy"}
 	}

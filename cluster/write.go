@@ -12,7 +12,7 @@ import (
 // write proposes a client's command in this leader's term, and waits for the outcome.
 func (l *leadership) write(ctx context.Context, p *proposal) (Outcome, error) {
 	p.term = l.term
-	l.node.proposer.propose(p)
+	l.node.proposer.propose(ctx, p)
 	out, err := l.awaitOutcome(ctx, p)
 	if err != nil {
 		return Outcome{}, l.confirmLeaderIfOverLimit(ctx, err)
