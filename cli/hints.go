@@ -8,6 +8,7 @@ import (
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
+	"github.com/xrash/smetrics"
 
 	"leasehold/internal/plain"
 )
@@ -53,33 +54,16 @@ func (p *program) unknownCommand(args urfave.Args, commands []*urfave.Command) s
 	}
 	best, limit := "", min(2, len(name)/2)
 	for _, c := range commands {
-		if d := editDistance(strings.ToLower(name), c.Name); d <= limit && !c.Hidden {
-			best, limit = c.Name, d-1
+		// The edit distance counts each inserted, deleted or replaced byte as 1.
+		distance := smetrics.WagnerFischer(strings.ToLower(name), c.Name, 1, 1, 1)
+		if distance <= limit && !c.Hidden {
+			best, limit = c.Name, distance-1
 		}
 	}
 	if best == "" {
 		return message
 	}
 	return fmt.Sprintf("%s; did you mean %q?", message, best)
-}
-
-// editDistance returns how many bytes must be inserted, deleted or replaced to turn a into b.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1) // row[j] is the distance between a[:i] and b[:j]
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0]++
-		for j := range len(b) {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }
 
 var (
