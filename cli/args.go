@@ -17,7 +17,7 @@ import (
 //	release jobs/a --token 7 --json   →   release --token 7 --json -- jobs/a
 //
 // The reordering uses the command's flag definitions, because only they say whether the word after
-// a flag is its value. A word after "--" is not a flag, with the exception that isOption describes.
+// a flag is its value. A word after "--" is never a flag.
 //
 // The library gives a flag to the command that it follows, and a subcommand does not see the flags of
 // its parent. Each flag therefore moves behind the subcommand that has it:
@@ -108,19 +108,10 @@ func reorder(command *urfave.Command, path string, words []string) (ordered []st
 		ordered = slices.Concat(ordered, kept, []string{name})
 		command, rest = command.Command(name), rest[1:]
 	}
-	hasLateSubcommand := len(ordered) > 0
-	if len(rest) == 0 || hasLateSubcommand && isOption(command, rest[0]) {
-		return slices.Concat(ordered, flags, rest), nil
+	if len(rest) == 0 {
+		return slices.Concat(ordered, flags), nil
 	}
 	return slices.Concat(ordered, flags, []string{"--"}, rest), nil
-}
-
-// isOption reports whether a word is "--" or a flag of the command. If a subcommand does not directly
-// follow its parent, its arguments may begin with such words, because released scripts may rely on
-// lines such as "fault --json cut -- --for 5s".
-func isOption(command *urfave.Command, word string) bool {
-	name, _, _ := strings.Cut(word, "=")
-	return word == "--" || isHelp(name) || isFlag(word) && findFlag(command, name) != nil
 }
 
 // handDown divides the flags that split has returned. The parent keeps those that its subcommand lacks.

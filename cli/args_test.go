@@ -44,9 +44,7 @@ func TestInterspersed_PutsFlagsBeforeArguments(t *testing.T) {
 		{"members --server A remove n3 --server B", "members remove --server A --server B -- n3"},
 		{"members --cluster-id remove", "members --cluster-id remove"}, // a value that looks like a subcommand
 		{"members --json remove n3 --help", "members --help remove"},
-		{"members --json -- remove --server A n3", "members remove --json --server A n3"},
-		{"members --json -- remove -- n3", "members remove --json -- n3"},
-		{"fault --json cut -- --for=5s", "fault cut --json --for=5s"},
+		{"fault --json cut -- --for=5s", "fault cut --json -- --for=5s"},
 		{"snapshot --json inspect -- -file", "snapshot inspect --json -- -file"},
 		{"members remove -- --json", "members remove -- --json"},
 		{"register --json put NAME -- --token", "register put --json -- NAME --token"},
