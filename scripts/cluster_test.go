@@ -193,8 +193,8 @@ func TestCluster_NodesWithoutPidFiles(t *testing.T) {
 	c.holdsOnly(t)
 }
 
-// Nodes can be added, replaced and removed, even if the file "size" has the format of an earlier
-// release. The other commands then act on the current members. A user's files are kept.
+// Nodes can be added, replaced and removed, even if the file "size" does not list the node IDs.
+// The other commands then act on the current members. A user's files are kept.
 func TestCluster_Members(t *testing.T) {
 	c := newCluster(t)
 	c.env = append(c.env, "LEASEHOLD_CA=of-another-cluster.pem")

@@ -56,9 +56,3 @@ func TestCluster_LaterNodesInheritFastFailover(t *testing.T) {
 		expect(t, 0, "fast failover is on for n1 n2 n4 and off for n3")
 	c.do(t, "restart").expect(t, 0, "fast failover is off, ")
 }
-
-func TestCluster_StartsBinaryWithoutFastFailover(t *testing.T) {
-	c := newCluster(t)
-	c.env = append(c.env, "LEASEHOLD="+c.olderBinary(t, "fast-failover"))
-	c.do(t, "start").expect(t, 0, " leads at ", "this version of leasehold does not support it")
-}

@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"leasehold/internal/plain"
 )
 
 // executable writes an executable file and returns its path. A child process writes the file: a
@@ -16,19 +14,6 @@ func (c *cluster) executable(t *testing.T, path, text string) string {
 	t.Helper()
 	c.run(t, "bash", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, path, text).expect(t, 0)
 	return path
-}
-
-// olderBinary returns a wrapper of leasehold that, like a released version, neither lists nor
-// accepts the flags that begin with this name.
-func (c *cluster) olderBinary(t *testing.T, flag string) string {
-	t.Helper()
-	return c.executable(t, filepath.Join(t.TempDir(), "older"), `#!/usr/bin/env bash
-case $* in
-  *--`+flag+`*) echo "flag provided but not defined" >&2; exit 2 ;;
-  *--help*) `+plain.Word(program)+` "$@" | grep -v -e --`+flag+` ;;
-  *) exec `+plain.Word(program)+` "$@" ;;
-esac
-`)
 }
 
 // withFlags runs cluster.sh with LEASEHOLD_SERVE_FLAGS.
@@ -140,17 +125,4 @@ func TestCluster_LabModeCanBeTurnedOff(t *testing.T) {
 	if r := c.send(t, "n1", "GET", "/", ""); r.status != 200 || strings.Contains(r.body, "/v1/control") {
 		t.Errorf("GET / responds with %d:\n%s", r.status, r.body)
 	}
-}
-
-func TestCluster_RestartsANodeWithItsOlderBinary(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes seconds of real time; make check runs it")
-	}
-	c := newCluster(t)
-	c.do(t, "start").expect(t, 0)
-	c.do(t, "kill", "n2").expect(t, 0)
-	c.run(t, "env", "LEASEHOLD="+c.olderBinary(t, "lab-control"), "./cluster.sh", "start", "n2").expect(t, 0)
-	c.control(t, "n1", "kill", "n2").expect(t, 200)
-	c.control(t, "n1", "start", "n2").expect(t, 200)
-	c.send(t, "n2", "GET", "/v1/status", "").expect(t, 200, `"lab":true`, `"control":false`)
 }

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"leasehold/internal/plain"
 	"leasehold/internal/process"
 )
 
@@ -94,7 +93,7 @@ func TestGateway_EndsWithItsClusterAfterAllNodesHaveDied(t *testing.T) {
 	}
 }
 
-// An earlier version stops the nodes and deletes their pid files, but does not know of the gateway.
+// A user may delete the cluster directory without stopping the gateway.
 func TestGateway_ExitsWithoutThePIDFiles(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start", "--manual").expect(t, 0)
@@ -137,12 +136,6 @@ func TestGateway_IsLeftOutIfItCannotWork(t *testing.T) {
 		other := "LEASEHOLD_CLUSTER_DIR=" + filepath.Join(t.TempDir(), "other")
 		defer c.run(t, "env", other, "./cluster.sh", "stop")
 		c.run(t, "env", other, "./cluster.sh", "start", "--manual").expect(t, 0, "is in use by the gateway of the cluster in", "stop that cluster with")
-	})
-	t.Run("older version", func(t *testing.T) {
-		c := newCluster(t)
-		older := c.executable(t, filepath.Join(t.TempDir(), "older"), "#!/bin/sh\n[ \"$1\" != gateway ] || exit 2\nexec "+plain.Word(program)+" \"$@\"\n")
-		c.env = append(c.env, "LEASEHOLD="+older)
-		expectNone(t, c, older+" is an older version")
 	})
 }
 

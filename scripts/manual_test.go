@@ -142,11 +142,9 @@ func TestManual_RefusesInvalidRequestsBeforeItStopsAnything(t *testing.T) {
 	}
 	c.withFlags(t, "--lab=false", "restart", "--manual").expect(t, 1, "needs lab mode")
 	c.withFlags(t, "--lab-manual", "restart").expect(t, 1, "add --manual")
-	older := "LEASEHOLD=" + c.olderBinary(t, "lab-manual")
-	c.run(t, "env", older, "./cluster.sh", "restart", "--manual").expect(t, 1, "does not support manual mode")
 
-	c.run(t, "env", older, "./cluster.sh", "restart", "n3").expect(t, 0)
-	c.control(t, "n1", "manual", "n1").expect(t, 409, "because of n3", "does not support manual mode")
+	c.withFlags(t, "--lab=false", "restart", "n3").expect(t, 0)
+	c.control(t, "n1", "manual", "n1").expect(t, 409, "because of n3", "needs lab mode")
 	c.control(t, "n1", "automatic", "n1").expect(t, 200, `"state":"running"`, "already in automatic mode")
 	if after := c.pid(t, "n1"); after != before || c.running(t) != 3 {
 		t.Errorf("a refused command has stopped a node; n1 was process %s and is %s", before, after)

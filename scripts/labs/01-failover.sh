@@ -165,8 +165,6 @@ chapter "Compare with the timers"
 say "The stopwatch compares its measurements with the distribution that follows from the random timers" \
   "alone. Ten samples only roughly match a distribution, and a busy machine adds delays." ""
 worker_said stopwatch . | sed -n '/^outages/,$p' | grep -v '^bound'
-result="After each crash, the followers waited for their timers. Alice kept her lease and her token."
-[[ $("$binary" serve --help) == *--fast-failover* ]] || end_lab "$result" # an older version
 
 chapter "Turn fast failover on"
 say "Fast failover is an extension in leasehold: an election starts as soon as a majority of the nodes" \
@@ -198,4 +196,5 @@ reveal "The kernel closes the connections of a crashed process and refuses new o
   "paused process stay open, and a machine without power or network sends nothing at all. In those" \
   "cases the followers must wait for one heartbeat timeout, and fast failover saves only the random" \
   "part of the wait. A TTL must still be longer than such a failover."
+result="After each crash, the followers waited for their timers. Alice kept her lease and her token."
 end_lab "$result Fast failover skipped the heartbeat timeout after a crash, but not after a pause."

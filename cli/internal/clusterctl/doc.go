@@ -2,8 +2,7 @@
 // scripts/cluster.sh is a wrapper of that command. Start reading at [Run], and then at start.go.
 //
 // The nodes and the gateway outlive the command, so the state of the cluster consists only of their
-// processes and of these files in the cluster directory. Earlier versions wrote the same files from a
-// shell script.
+// processes and of these files in the cluster directory.
 //
 //	size           the number of nodes and the base port, as in "3 8000", and then the node IDs
 //	NODE/          the node's data directory

@@ -69,8 +69,8 @@ func (f flagList) allowsLab() bool {
 const fastFailover = "fast-failover"
 
 // settings says how a node is started. The file NODE.flags holds the values, each followed by a zero
-// byte. Earlier versions write and read only the first four. Stopping the cluster deletes the file, so that
-// the next start begins with the defaults.
+// byte. The last two values are optional. Stopping the cluster deletes the file, so that the next start
+// begins with the defaults.
 type settings struct {
 	workDir      string // for relative paths in the flags
 	binary       string
@@ -105,8 +105,7 @@ func (d *directory) sharedSettings() (settings, bool) {
 	return settings{}, false
 }
 
-// withFastFailover returns the live nodes that have fast failover. A node without the flag runs an
-// older version, which has no fast failover.
+// withFastFailover returns the live nodes that have fast failover.
 func (s processSet) withFastFailover() nodeList {
 	return s.live().where(func(node string) bool {
 		on, _ := s[node].flags.boolean(fastFailover)
@@ -154,10 +153,9 @@ func (c *cluster) clusterCommand(procs processSet) string {
 
 // serveFlags returns the flags for these settings. The user's flags come last, so that they prevail.
 func (c *cluster) serveFlags(s settings) (flags flagList) {
-	_, given := c.givenFlags.boolean(fastFailover)
-	if s.fastFailover && (given || c.supports(fastFailover)) {
+	if s.fastFailover {
 		flags = append(flags, "--fast-failover")
-	} else if c.supports(fastFailover) {
+	} else {
 		flags = append(flags, "--fast-failover=false")
 	}
 	if s.flags.allowsLab() {
@@ -167,20 +165,11 @@ func (c *cluster) serveFlags(s settings) (flags flagList) {
 		if onWindows || !isExecutable(control) {
 			control = c.executable
 		}
-		if c.supports("lab-control") && isExecutable(control) {
+		if isExecutable(control) {
 			flags = append(flags, "--lab-control", control)
 		}
 	}
 	return append(flags, s.flags...)
-}
-
-// supports reports whether the nodes' program has a flag. An older version rejects the newer flags.
-func (c *cluster) supports(flag string) bool {
-	if c.serveHelp[c.binary] == "" {
-		help, _ := exec.Command(c.binary, "serve", "--help").CombinedOutput() // starting the node reports any error
-		c.serveHelp[c.binary] = string(help)
-	}
-	return strings.Contains(c.serveHelp[c.binary], "--"+flag)
 }
 
 func isExecutable(path string) bool {
@@ -216,10 +205,8 @@ func (c *cluster) runsWith(p nodeProcess) bool {
 		}
 	}
 	wanted := c.givenFlags.without(automatic...).String()
-	if s, ok := c.loadSettings(p.id); ok {
-		return s.flags.without(automatic...).String() == wanted
-	}
-	return strings.HasSuffix(p.flags.without(automatic...).String(), wanted) // an earlier version has started the node
+	s, _ := c.loadSettings(p.id)
+	return s.flags.without(automatic...).String() == wanted
 }
 
 // checkSameFlags fails if nodes are live and none has the given flags. A start would leave those nodes
@@ -258,9 +245,7 @@ func (c *cluster) reportFastFailover() {
 		c.notef("fast failover is on for %s and off for %s; it works only if it is on for a majority of the nodes", on, off)
 	case len(on) > 0:
 		c.notef("fast failover is on: a crashed leader is replaced without a timeout")
-	case c.supports(fastFailover):
-		c.notef("fast failover is off, as in the Raft paper; see: %s", c.command("help"))
 	default:
-		c.notef("fast failover is off: this version of leasehold does not support it")
+		c.notef("fast failover is off, as in the Raft paper; see: %s", c.command("help"))
 	}
 }

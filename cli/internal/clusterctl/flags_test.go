@@ -8,7 +8,7 @@ import (
 )
 
 func TestServeFlags_AddsOnlyTheLabFlagsThatAreSafe(t *testing.T) {
-	c := &cluster{serveHelp: map[string]string{"": "--fast-failover --lab-control"}}
+	c := new(cluster)
 	c.executable, _ = os.Executable()
 	none, both := "--fast-failover=false", "--fast-failover=false --lab --lab-control "+c.executable
 	for flags, added := range map[string]string{
@@ -33,7 +33,7 @@ func TestServeFlags_AddsOnlyTheLabFlagsThatAreSafe(t *testing.T) {
 	}
 }
 
-// The shell script of earlier versions wrote this file.
+// This file lacks the two optional values.
 func TestSettings_KeepTheFormatOfTheirFile(t *testing.T) {
 	const file = "/home/a b\x00/bin/leasehold\x00true\x00--max-waiters 7\x00"
 	d := directory{dir: t.TempDir()}

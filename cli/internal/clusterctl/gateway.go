@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,12 +12,11 @@ import (
 	"leasehold/internal/process"
 )
 
-// The gateway gives the web UI an address that survives the crash of any node. It has no files, so earlier
-// versions can still wipe the directory. Its command line names the directory and the checksum of its program.
+// The gateway gives the web UI an address that survives the crash of any node. It has no files. Its
+// command line names the directory and the checksum of its program.
 //
 // Commands start and kill the gateway while they hold the lock, so there is at most one. The gateway also
-// exits by itself once no node has a pid file, which means that an earlier version has stopped the
-// cluster or that the user has deleted the directory.
+// exits by itself once no node has a pid file, for example because the user has deleted the directory.
 
 func (d *directory) gatewayAddress() string { return process.Address(d.basePort + 100) }
 
@@ -66,8 +64,6 @@ func (c *cluster) launchGateway() error {
 	switch {
 	case slices.ContainsFunc(procs.live(), func(node string) bool { return procs[node].flags.value("tls-cert") != "" }):
 		return failf("its nodes use TLS")
-	case c.binary != c.executable && exec.Command(c.binary, "gateway", "--help").Run() != nil:
-		return failf("%s is an older version", c.binary)
 	case listening(c.gatewayAddress()):
 		return failf("%s is in use by %s", c.gatewayAddress(), cmp.Or(c.describeGatewayAt(c.gatewayAddress()), "another program"))
 	}

@@ -3,7 +3,6 @@ package clusterctl
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -123,9 +122,9 @@ func (c *cluster) takeOut(node string) error {
 	return nil
 }
 
-// notAMember matches the refusal to remove an unknown node, in this and in earlier versions. The error
-// code alone is not enough, because a version that cannot remove nodes responds with the same code.
-var notAMember = regexp.MustCompile(` is (not a|no) member; `)
+// notAMember is part of the refusal to remove an unknown node. The error code alone must not lead to the
+// deletion of a node's data, because a request for an unknown path gets the same code.
+const notAMember = " is not a member; "
 
 // leave removes a node from the membership, unless it is not a member.
 func (c *cluster) leave(node string) error {
@@ -135,7 +134,7 @@ func (c *cluster) leave(node string) error {
 	}
 	defer api.Close()
 	_, err = api.RemoveNode(c.ctx, node)
-	if refusal, ok := errors.AsType[*client.Error](err); err == nil || ok && notAMember.MatchString(refusal.Detail) {
+	if refusal, ok := errors.AsType[*client.Error](err); err == nil || ok && strings.Contains(refusal.Detail, notAMember) {
 		return nil
 	}
 	return failf("nothing was deleted. %v", err)

@@ -75,9 +75,6 @@ func (c *cluster) checkModes(flags flagList) error {
 	if lab, _ := flags.boolean("lab"); !lab && !flags.allowsLab() {
 		return failf("manual mode needs lab mode, which the flags %q turn off. Change LEASEHOLD_SERVE_FLAGS, or start the cluster with --no-manual.", flags)
 	}
-	if !c.supports(manualFlag) {
-		return failf("%s does not support manual mode. Set LEASEHOLD to a newer version, or start the cluster with --no-manual.", c.binary)
-	}
 	return nil
 }
 

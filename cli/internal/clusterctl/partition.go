@@ -100,7 +100,7 @@ func (c *cluster) partitionFlags(node string, flags flagList, split partition) f
 	c.deleteFiles(pendingFile(node))
 	if !split.exists() {
 		c.deleteFiles(".partition") // it may have been healed in another way
-	} else if lab, _ := flags.boolean("lab"); lab && c.supports("lab-cut") {
+	} else if lab, _ := flags.boolean("lab"); lab {
 		return flagList{"--lab-cut", strings.Join(split.opposite(node), ",")}
 	}
 	return nil

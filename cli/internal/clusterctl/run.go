@@ -29,13 +29,13 @@ const (
 )
 
 // CommandVariable tells a node what the user types to run this command for its cluster. The node reports
-// the value in its status. Unlike a flag, a variable does not disturb an older version.
+// the value in its status.
 const CommandVariable = "LEASEHOLD_CLUSTER_COMMAND"
 
 // These first arguments are not meant for users.
 const (
 	// executableOption prints the path of this program. A wrapper uses it to find out whether a program
-	// has this command, and to bypass any script around the program, which is meant for the nodes.
+	// can run, and to bypass any script around the program, which is meant for the nodes.
 	executableOption = "--executable"
 	// wrapperOption is followed by the absolute path of the wrapper that runs the command.
 	wrapperOption = "--wrapper"
@@ -69,10 +69,9 @@ type cluster struct {
 	ctx context.Context
 	api *client.API // only for requests to a single node
 
-	binary     string            // the program that new nodes run
-	serveHelp  map[string]string // the help of each program's serve command, once it has been read
-	givenFlags flagList          // from LEASEHOLD_SERVE_FLAGS
-	wanted     map[mode]bool     // the modes that the command line turns on or off
+	binary     string        // the program that new nodes run
+	givenFlags flagList      // from LEASEHOLD_SERVE_FLAGS
+	wanted     map[mode]bool // the modes that the command line turns on or off
 	started    map[string]*child
 }
 
@@ -81,7 +80,7 @@ type cluster struct {
 func Run(ctx context.Context, o Options, args []string) int {
 	c := &cluster{
 		Options: o, ctx: ctx, givenFlags: strings.Fields(o.Getenv(flagsVariable)),
-		serveHelp: map[string]string{}, wanted: map[mode]bool{}, started: map[string]*child{},
+		wanted: map[mode]bool{}, started: map[string]*child{},
 	}
 	if len(args) >= 2 && args[0] == wrapperOption {
 		c.wrapper, args = args[1], args[2:]
