@@ -78,7 +78,7 @@ func (p *program) printMembers(ctx context.Context, cl *client.API, cluster wire
 	}
 	nodes := p.reachableMembers(ctx, cl, cluster)
 	t.row(p.faultToleranceNote(cluster, nodes))
-	if note := levelNote(cluster, nodes); note != "" {
+	if note := levelNote(cluster); note != "" {
 		t.row(note)
 	}
 	for _, remark := range differentKeys(nodes) {
@@ -114,25 +114,15 @@ func memberNote(m wire.Member, leader *wire.Node) string {
 	return m.Waiting
 }
 
-// memberLevel returns the level of a member, or 0 if it is unknown. An older leader reports no levels,
-// so the status of a member takes precedence over the leader's report.
-func memberLevel(m wire.Member, nodes []node) int {
-	for _, n := range nodes {
-		if n.err == nil && n.ID == m.ID {
-			return max(n.status.Level, 1)
-		}
-	}
-	return m.Level
-}
-
 // levelNote lists the level of each member if some member does not support slots.
-func levelNote(c wire.Cluster, nodes []node) string {
+func levelNote(c wire.Cluster) string {
 	var levels []string
 	needed := lease.LevelOf(lease.Acquire{Slots: 2})
 	lowest := needed
 	for _, m := range c.Members {
-		if level := memberLevel(m, nodes); level != 0 {
-			levels, lowest = append(levels, fmt.Sprintf("%s has level %d", m.ID, level)), min(lowest, level)
+		if m.Level != 0 { // the level is unknown if the member has never responded
+			levels = append(levels, fmt.Sprintf("%s has level %d", m.ID, m.Level))
+			lowest = min(lowest, m.Level)
 		}
 	}
 	if lowest == needed {
@@ -153,11 +143,11 @@ func (p *program) faultToleranceNote(c wire.Cluster, nodes []node) string {
 	reachable := 0
 	var silent, tooOld []string
 	for _, m := range c.Members {
-		switch level := memberLevel(m, nodes); {
+		switch {
 		case m.Suffrage != "voter":
 		case !isReachable(m):
 			silent = append(silent, m.ID)
-		case level != 0 && level < needed:
+		case m.Level != 0 && m.Level < needed:
 			tooOld = append(tooOld, m.ID)
 		default:
 			reachable++

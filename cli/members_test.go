@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -28,21 +27,11 @@ func TestMembers_NoClusterYet(t *testing.T) {
 // upgrade.
 func TestLevelNote_AppearsOnlyDuringAnUpgrade(t *testing.T) {
 	c := wire.Cluster{Members: []wire.Member{{Node: wire.Node{ID: "n1"}, Level: 2}, {Node: wire.Node{ID: "n2"}}}}
-	if got := levelNote(c, nil); got != "" {
+	if got := levelNote(c); got != "" {
 		t.Errorf("a member that has never responded causes the note %q", got)
 	}
 	c.Members[1].Level = 1
-	if got := levelNote(c, nil); !strings.HasPrefix(got, "n1 has level 2, n2 has level 1; ") {
-		t.Errorf("the note is %q, want it to list level 2 for n1 and level 1 for n2", got)
-	}
-}
-
-// The leader is usually upgraded last, and an older leader reports no levels.
-func TestLevelNote_AppearsUnderAnOlderLeader(t *testing.T) {
-	upgraded, leader, down := wire.Node{ID: "n1"}, wire.Node{ID: "n2"}, wire.Node{ID: "n3"}
-	c := wire.Cluster{Members: []wire.Member{{Node: upgraded}, {Node: leader}, {Node: down}}}
-	nodes := []node{{Node: upgraded, status: wire.Status{Level: 2}}, {Node: leader}, {Node: down, err: errors.New("timeout")}}
-	if got := levelNote(c, nodes); !strings.HasPrefix(got, "n1 has level 2, n2 has level 1; ") {
+	if got := levelNote(c); !strings.HasPrefix(got, "n1 has level 2, n2 has level 1; ") {
 		t.Errorf("the note is %q, want it to list level 2 for n1 and level 1 for n2", got)
 	}
 }

@@ -219,7 +219,7 @@ func replacedLeaders(nodes []node) (remarks []string) {
 	slices.SortStableFunc(leaders, func(a, b node) int { return cmp.Compare(b.status.Term, a.status.Term) })
 	for _, old := range leaders {
 		latest := leaders[slices.IndexFunc(leaders, func(n node) bool {
-			return n.status.ClusterID == old.status.ClusterID && (n.status.LifeID == old.status.LifeID || n.status.LifeID == "" || old.status.LifeID == "")
+			return n.status.ClusterID == old.status.ClusterID && n.status.LifeID == old.status.LifeID
 		})]
 		if old.status.Term < latest.status.Term {
 			remarks = append(remarks, fmt.Sprintf("%s was replaced by %s, the leader of term %d, but has not noticed yet; it cannot grant leases",

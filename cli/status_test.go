@@ -83,24 +83,24 @@ func TestRun_Status_TwoLeaders_ExplainsWhichWasReplaced(t *testing.T) {
 }
 
 // Each restore from a backup starts a new "life" of a cluster, with the same cluster ID and a new
-// life ID. Status fails if it finds nodes of two lives. A node of an older version reports no life
-// ID, and causes no failure.
+// life ID. Status fails if it finds nodes of two lives. A node that has no cluster yet reports no
+// life ID, and causes no failure.
 func TestRun_Status_TwoLives_Fail(t *testing.T) {
 	t.Parallel()
-	node := func(id, life string, term uint64) string {
+	node := func(id, cluster, life string, term uint64) string {
 		var address string
 		address = strings.TrimPrefix(fakeServer(t, func(w http.ResponseWriter, _ *http.Request) {
-			respond(w, 200, wire.Status{ID: id, Address: address, Role: "leader", Term: term, ClusterID: "c1", LifeID: life})
+			respond(w, 200, wire.Status{ID: id, Address: address, Role: "leader", Term: term, ClusterID: cluster, LifeID: life})
 		}), "http://")
 		return address
 	}
-	n1, n2, earlier := node("n1", "a", 3), node("n2", "b", 4), node("n3", "", 3)
+	n1, n2, withoutCluster := node("n1", "c1", "a", 3), node("n2", "c1", "b", 4), node("n3", "", "", 3)
 	r := run(t, n1+","+n2, "status")
 	r.expect(t, exitError, "n2", "n1 at "+n1+" (life a) and n2 at "+n2+" (life b) are different lives")
 	if strings.Contains(r.stdout, "replaced") {
 		t.Errorf("a leader of another life is called replaced:\n%s", r.stdout)
 	}
-	run(t, n1+","+earlier, "status").expect(t, exitDone, "n3", "")
+	run(t, n1+","+withoutCluster, "status").expect(t, exitDone, "n3", "")
 }
 
 // A node that never responds, such as a paused node, does not hide the other nodes. Status
