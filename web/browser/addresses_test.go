@@ -14,26 +14,6 @@ import (
 	"testing"
 )
 
-// Earlier releases of the UI used these URL fragments, and links that contain them must keep working.
-func TestUI_OpensTheViewOfAReleasedLink(t *testing.T) {
-	c := startCluster(t, 1)
-	url := c.leader().url
-	p := open(t, "about:blank")
-	for fragment, view := range map[string]string{
-		"open=cluster,faults": "Cluster", "open=log": "Cluster", "open=time": "Cluster", "open=unknown": "Cluster",
-		"open=leases": "Leases", "prefix=jobs/": "Leases",
-		"open=workers": "Fencing", "open=registers": "Fencing", "open=time&prefix=jobs/a": "Fencing",
-		"open=story": "Events",
-	} {
-		p.navigate("about:blank")
-		p.navigate(url + "/#" + fragment)
-		p.waitForStatus("1 of 1 node up")
-		if got := p.texts("nav [aria-current=page]"); len(got) != 1 || got[0] != view {
-			t.Errorf("#%s opens %q, want %s", fragment, got, view)
-		}
-	}
-}
-
 func TestUI_MovesFromLocalhostToTheNodesAddress(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	home := c.node("n1")

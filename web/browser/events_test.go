@@ -19,7 +19,7 @@ func TestEvents_FilterAndPause(t *testing.T) {
 	grant := map[string]any{"name": "jobs/a", "holder": "alice", "token": c.acquire("jobs/a", "alice")}
 	c.call("POST", "/v1/renew", grant, nil)
 	c.acquire("db/primary", "bob")
-	p := open(t, c.leader().url+"/#events&prefix=jobs/")
+	p := open(t, c.leader().url+"/#events&filter=jobs/")
 	p.waitForEvents("Renewed", "Granted")
 	p.click("Show renewals")
 	p.waitForEvents("Granted")

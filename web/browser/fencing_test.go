@@ -126,7 +126,7 @@ func TestFreezeScenarioAvoidsABusyLeaseAndCleansUpWhenEnded(t *testing.T) {
 func TestFencingClientsFreezeWakeAndSurviveAFailover(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	leader := c.leader()
-	p := open(t, leader.url+"/#open=workers")
+	p := open(t, leader.url+"/#fencing")
 	p.expectStatus(412, "/v1/registers/"+demoLease)
 	p.waitForStatus("Leader")
 	p.click("Add client")
@@ -167,7 +167,7 @@ func TestFencingClientsFreezeWakeAndSurviveAFailover(t *testing.T) {
 func TestFencingShowsWhatTheLogProvesAboutAPausedProcess(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	leader := c.leader()
-	p := open(t, leader.url+"/#open=time&prefix=jobs/count")
+	p := open(t, leader.url+"/#fencing&lease=jobs/count")
 	p.waitForText(".truth", "Nobody holds the lease.")
 
 	const name = "<b>ann"

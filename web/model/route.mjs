@@ -7,24 +7,14 @@
 const views = ['cluster', 'leases', 'fencing', 'events', 'reference'];
 
 /**
- * Released versions linked to panels, as in "#open=log". These views now show their contents.
- * @type {Map<string, ViewName>}
- */
-const panels = new Map([['leases', 'leases'], ['workers', 'fencing'], ['registers', 'fencing'], ['story', 'events']]);
-
-/**
  * @param {string} hash
  * @returns {Route}
  */
 export function parseRoute(hash) {
   const query = new URLSearchParams(hash.replace(/^#/, ''));
-  const params = Object.fromEntries([...query].filter(([name, value]) => value && name !== 'open'));
-  const named = views.find((view) => query.has(view));
-  if (named) return { view: named, params };
-  const panel = query.get('open')?.split(',')[0] ?? (params.prefix ? 'leases' : '');
-  // With a prefix, the panel "time" showed who held a lease and who believed so.
-  if (panel === 'time' && params.prefix) return { view: 'fencing', params: { lease: params.prefix } };
-  return { view: panels.get(panel) ?? 'cluster', params };
+  const params = Object.fromEntries([...query].filter(([, value]) => value));
+  const view = views.find((name) => query.has(name)) ?? 'cluster';
+  return { view, params };
 }
 
 /**

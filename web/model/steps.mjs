@@ -180,7 +180,7 @@ export function addStatus(boot, status) {
   // A status says "candidate" in both phases. Only a node that has just raised its term is collecting real votes,
   // so a candidate counts as a pre-candidate except during one heartbeat timeout after that.
   const raisedAt = previous && previous.term < status.term ? ms : previous?.role === 'candidate' ? boot.changes.at(-1)?.ms : undefined;
-  const collectsVotes = raisedAt !== undefined && ms - raisedAt < (status.heartbeat_timeout_ms ?? 500);
+  const collectsVotes = raisedAt !== undefined && ms - raisedAt < status.heartbeat_timeout_ms;
   const state = update(previous ?? initialState, {
     ...initialState,
     role: status.role === 'candidate' && !collectsVotes && !status.manual ? 'pre-candidate' : /** @type {Role} */ (status.role),

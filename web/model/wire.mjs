@@ -19,13 +19,13 @@
  * @property {number} [snapshot_index]
  * @property {string} state_hash
  * @property {number | null} last_contact_ms
- * @property {number} [heartbeat_timeout_ms] Older releases do not report it.
+ * @property {number} heartbeat_timeout_ms
  * @property {(Address & {reachable: boolean, last_heard_ms: number | null})[] | null} peers
  * @property {number} leases
  * @property {number} waiters
  * @property {number} uptime_ms
  * @property {boolean} lab
- * @property {boolean} [control] Older releases do not report it.
+ * @property {boolean} control
  * @property {boolean} [manual] Whether the node runs with --lab-manual.
  * @property {string} [cluster_command] What the user types to run the cluster command, if it has started the node.
  * @property {Fault[]} [faults] Oldest first.
@@ -79,8 +79,8 @@
  * @property {number} [log_index]
  * @property {number} [log_term]
  * @property {number} [entries]
- * @property {number} [leader_commit] Older releases do not report it.
- * @property {number} [compared_term] The term of the receiver's own entry at log_index. Older releases do not report it.
+ * @property {number} [leader_commit]
+ * @property {number} [compared_term] The term of the receiver's own entry at log_index.
  * @property {boolean} [transfer] It means nothing in manual mode, where every vote request has it.
  * @property {number} [request]
  * @property {number} [response_term]

@@ -206,7 +206,7 @@ export class Poller {
       return false;
     }
     if (id === api.home) api.home = status.id;
-    const trace = status.lab && status.heartbeat_timeout_ms ? await this.#readTrace(status.id) : null;
+    const trace = status.lab ? await this.#readTrace(status.id) : null;
     if (this.#silent.has(status.id)) return false;
     const only = status.id === api.home ? !isOpenedAt(status.address) : false;
     if (only) leaveLocalhost(status.address);

@@ -145,10 +145,8 @@ test('the history starts over when most nodes are in a new cluster', () => {
   assert.equal(history.life, 'life-2');
 });
 
-test('released links lead to the matching view', () => {
-  const views = { cluster: 'cluster', faults: 'cluster', 'log,leases': 'cluster', time: 'cluster', leases: 'leases', workers: 'fencing', registers: 'fencing', story: 'events' };
-  for (const [panel, view] of Object.entries(views)) assert.equal(parseRoute(`#open=${panel}`).view, view);
-  assert.deepEqual(parseRoute('#open=time&prefix=jobs/count'), { view: 'fencing', params: { lease: 'jobs/count' } });
+test('a link selects a view and its parameters', () => {
+  assert.equal(parseRoute('#unknown').view, 'cluster');
   assert.deepEqual(parseRoute(formatRoute('leases', { prefix: 'a+b&c=d/' })), { view: 'leases', params: { prefix: 'a+b&c=d/' } });
 });
 

@@ -59,8 +59,7 @@ export class EventsView {
     this.app = app;
   }
 
-  /** Released versions linked to the events of a lease with the parameter "prefix". */
-  get #text() { return this.app.route.params.filter ?? this.app.route.params.prefix ?? ''; }
+  get #text() { return this.app.route.params.filter ?? ''; }
 
   draw() {
     const { app } = this;
