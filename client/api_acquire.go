@@ -112,7 +112,6 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	api.sawRefusal(a.Name, err)
 	if refused, ok := errors.AsType[*Error](err); ok {
 		refused.otherAttemptOpen = refused.otherAttemptOpen || state.overlapped.Load()
-		translateUnknownSlots(a, refused)
 	}
 	return g, err
 }
@@ -177,9 +176,8 @@ func (api *API) isQueued(ctx context.Context, a wire.AcquireRequest, until time.
 }
 
 // An acquire that fails may leave an orphaned grant behind: its response was lost, or its caller
-// gave up just as the lease was granted. A server of the current version never takes such a grant
-// back, because it cannot know who has learned of it. The client therefore looks the request up,
-// and acts on its state:
+// gave up just as the lease was granted. A server never takes such a grant back, because it cannot
+// know who has learned of it. The client therefore looks the request up, and acts on its state:
 //
 //	granted       release the grant by its token; the request is settled
 //	ended         the request is settled, since one request ID makes at most one grant

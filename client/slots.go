@@ -3,9 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/http"
-	"strings"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -61,7 +58,6 @@ func (api *API) reclaimSlot(ctx context.Context, a wire.AcquireRequest, wait tim
 	slots, err := api.slotsOf(ctx, a.Name, until)
 	if e, ok := errors.AsType[*Error](err); ok {
 		e.RequestID = a.RequestID
-		translateUnknownSlots(a, e)
 	}
 	if err != nil {
 		return wire.Grant{}, err
@@ -78,17 +74,4 @@ func (api *API) reclaimSlot(ctx context.Context, a wire.AcquireRequest, wait tim
 	}
 	a.Reclaim = a.ReclaimToken != 0
 	return api.acquire(ctx, a, wait, state)
-}
-
-// translateUnknownSlots turns the refusal of a node that does not know slots into the refusal that an
-// upgraded leader of the same cluster would send. Even a follower refuses the field slots, or the
-// prefix with which a reclaim lists the slots, by itself.
-func translateUnknownSlots(a wire.AcquireRequest, e *Error) {
-	unknownField := e.Field == "slots" && strings.Contains(e.Detail, "is not a field")
-	unknownPrefix := e.Field == "prefix" && lease.CheckNameOrSlot(lease.SlotName(a.Name, 1)) == nil
-	if unknownField || unknownPrefix {
-		e.Status, e.Title = http.StatusConflict, http.StatusText(http.StatusConflict)
-		e.Code, e.Field = "not_upgraded", ""
-		e.Detail = fmt.Sprintf("%s runs an older version, which does not support slots; nothing happened; upgrade every member", host(e.Server))
-	}
 }

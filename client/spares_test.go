@@ -23,7 +23,7 @@ const entry = "entry:1" // the only given server in these tests
 // The address entry leads to a:1. A test can put something else at any address.
 type layout struct {
 	grants *grants
-	// With hidesMembers, the nodes send no membersHeader, as behind a proxy or in an older version.
+	// With hidesMembers, the nodes send no membersHeader, as behind a proxy.
 	hidesMembers bool
 
 	mu        sync.Mutex // guards the fields below
@@ -593,33 +593,6 @@ func TestSpares_AreRequestedAgainAfterAnElection(t *testing.T) {
 		time.Sleep(2 * DefaultTTL)
 		if err := held.Err(); err != nil {
 			t.Errorf("the lease was lost: %v", err)
-		}
-	})
-}
-
-func TestSpares_OldestNodesAreRecognizedByTheirStatus(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLayout()
-		c := l.client(t, Config{Key: "secret"})
-		x, y := mustAcquire(t, c, "x", AcquireOptions{}), mustAcquire(t, c, "y", AcquireOptions{})
-		l.put(refuse, entry, "a:1", "c:1")
-		l.put(func(r *http.Request) (resp *http.Response, err error) {
-			switch r.URL.Path {
-			case "/livez":
-				resp, err = reply(wire.Live{Live: true})
-			case "/v1/status":
-				resp, err = reply(wire.Status{ClusterID: "c1"})
-			case "/v1/renew-many":
-				resp, err = reply(wire.Problem{Status: http.StatusNotFound, Code: "not_found"})
-			default:
-				resp, err = l.grants.RoundTrip(r)
-			}
-			resp.Header = http.Header{"X-Leasehold-Node": {"b"}}
-			return resp, err
-		}, "b:1")
-		time.Sleep(3 * DefaultTTL)
-		if err := errors.Join(x.Err(), y.Err()); err != nil {
-			t.Errorf("a lease was lost: %v", err)
 		}
 	})
 }

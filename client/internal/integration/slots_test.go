@@ -290,21 +290,3 @@ func TestSlots_ObserveReportsWhetherALeaseIsShared(t *testing.T) {
 		expect("the last release", "free")
 	})
 }
-
-func TestSlots_ANodeThatDoesNotKnowSlotsIsNotUpgraded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := interceptedClient(t, clienttest.NewServer(t), nil, func(r *http.Request, _ string, _ func() (*http.Response, error)) (*http.Response, error) {
-			body := `{"code":"invalid_argument","field":"slots","detail":"slots is not a field of this object; the fields are name"}`
-			if r.Method == http.MethodGet {
-				body = `{"code":"invalid_argument","field":"prefix","detail":"prefix contains '~'"}`
-			}
-			return &http.Response{StatusCode: http.StatusBadRequest, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
-		})
-		for _, reclaim := range []bool{false, true} {
-			_, err := c.Acquire(t.Context(), "x", client.AcquireOptions{Slots: 2, Reclaim: reclaim})
-			if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != "not_upgraded" {
-				t.Errorf("an acquire with Reclaim set to %t returned %v, want not_upgraded", reclaim, err)
-			}
-		}
-	})
-}
