@@ -62,7 +62,7 @@ func TestRun_CoolingLease(t *testing.T) {
 			t.Errorf("line %d is\n%s, want\n%s", i, lines[i], want)
 		}
 	}
-	// A follower does not report the remaining time, and an older server does not report how the
+	// A follower does not report the remaining time, and the cluster may no longer remember how the
 	// last grant ended.
 	cooling.RemainingMillis = nil
 	cooling.Last = &wire.Last{Token: 12, Index: 18, At: at(150 * time.Minute)}

@@ -179,7 +179,7 @@ func (d damage) check(t *testing.T, u usedDir, flags ...string) {
 	})
 }
 
-// inDatabase are flags that make a new node store its log in raft.db, as older versions did.
+// inDatabase are flags that make a new node store its log in raft.db.
 var inDatabase = []string{"--log-store", "bolt"}
 
 // zeroPage clears a page of raft.db, whose size depends on the machine.

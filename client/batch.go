@@ -42,7 +42,7 @@ const (
 	// may be among those calls.
 	maxBlocking = 50 * time.Millisecond
 	// unbatchedFor is how long a server that has refused a batch receives single calls. After that
-	// the client tries batches again, because the server may have been upgraded.
+	// the client tries batches again, because the refusal may have been caused by one invalid call.
 	unbatchedFor = time.Minute
 	// maxBatchCallSize limits the body of a call in a batch. Every valid call is smaller, and a
 	// larger call must not cause the rest of a batch to be refused.

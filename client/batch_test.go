@@ -246,11 +246,11 @@ func TestAPI_SharedRequest_TriedAgain(t *testing.T) {
 	}
 }
 
-// Servers that do not know batches get single calls, and are asked again after a while.
-func TestAPI_SharedRequest_OldServer(t *testing.T) {
+// A server that refuses batches, as a proxy may do, gets single calls. It gets a batch again after a while.
+func TestAPI_SharedRequest_FallsBackToSingleCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		g.old = true
+		g.refusesBatches = true
 		api := network{"a:1": takes(time.Millisecond, g)}.client(t, Config{Servers: []string{"a:1"}})
 		for range 5 {
 			acquireMany(t, api, 50)
@@ -258,11 +258,11 @@ func TestAPI_SharedRequest_OldServer(t *testing.T) {
 		if g.count(batchPath) != 1 || g.count("/v1/acquire") != 250 {
 			t.Errorf("%d batches and %d single calls", g.count(batchPath), g.count("/v1/acquire"))
 		}
-		g.old = false
+		g.refusesBatches = false
 		time.Sleep(unbatchedFor)
 		acquireMany(t, api, 50)
 		if len(g.shared) == 0 { // how many there are is up to the scheduler
-			t.Error("the new version got single calls")
+			t.Error("the server accepts batches again, but got only single calls")
 		}
 	})
 }

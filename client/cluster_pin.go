@@ -65,7 +65,7 @@ const (
 )
 
 // origin is the cluster and life from which a response comes. A field is empty if the response does
-// not contain it, as with older servers.
+// not contain it, because the node has no cluster yet or a proxy has dropped the header.
 type origin struct{ cluster, life string }
 
 // originOf reads the origin of a response. A proxy may drop the headers, but most bodies also
@@ -118,8 +118,8 @@ func (p *clusterPin) excludes(o origin) bool {
 }
 
 // checkRequiredCluster returns an error unless the server may belong to the cluster that
-// Config.ClusterID names. It asks the server before the first request, because a node of an older
-// version ignores the cluster that a request names, and a proxy may drop that header.
+// Config.ClusterID names. It asks the server before the first request, because a proxy may drop the
+// header with which a request names its cluster.
 func (api *API) checkRequiredCluster(ctx context.Context, server string) *Error {
 	p := api.pin
 	if p.required == "" || p.lastOrigin(server).cluster == p.required {

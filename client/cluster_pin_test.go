@@ -63,11 +63,11 @@ func TestClient_MovesOnlyWhenNoMemberResponds(t *testing.T) {
 			moves   bool
 			err     error
 		}{
-			"members serve":          {members: func(g *grants) endpoint { return nodeOf(ours, g.RoundTrip) }},
-			"members of old version": {members: func(g *grants) endpoint { return nodeOf(origin{cluster: "c1"}, g.RoundTrip) }},
-			"members are slow":       {members: slowWithoutLeader, err: ErrUnavailable},
-			"members are stopped":    {members: func(*grants) endpoint { return refuse }, moves: true},
-			"members are silent":     {members: hangs, moves: true},
+			"members serve":        {members: func(g *grants) endpoint { return nodeOf(ours, g.RoundTrip) }},
+			"members name no life": {members: func(g *grants) endpoint { return nodeOf(origin{cluster: "c1"}, g.RoundTrip) }},
+			"members are slow":     {members: slowWithoutLeader, err: ErrUnavailable},
+			"members are stopped":  {members: func(*grants) endpoint { return refuse }, moves: true},
+			"members are silent":   {members: hangs, moves: true},
 		} {
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -366,8 +366,8 @@ func TestClient_NodeOfAnotherCluster_IsIgnoredDuringAnElection(t *testing.T) {
 	})
 }
 
-// A node of another cluster is ignored even if it is listed first, and even if the nodes run an older
-// version that does not name its cluster in a header.
+// A node of another cluster is ignored even if it is listed first, and even if a proxy drops the
+// header that names the cluster.
 func TestClient_NodeOfAnotherCluster_IsIgnoredWhenListedFirst(t *testing.T) {
 	for name, wrap := range map[string]func(string, endpoint) endpoint{
 		"with the header":    func(cluster string, e endpoint) endpoint { return inCluster(cluster, withStatus(cluster, e)) },

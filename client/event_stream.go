@@ -150,7 +150,7 @@ func (s *eventStream) event(ev wire.Event) *Error {
 
 func (s *eventStream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Error, verdict) {
 	w := s.watch
-	// Older nodes name their cluster only in heartbeats.
+	// If a proxy drops the headers, only the heartbeats name the cluster.
 	if err := w.api.checkOrigin(ctx, s.server, origin{beat.ClusterID, s.life}); err != nil {
 		return err, noEffect
 	}

@@ -175,8 +175,8 @@ func TestAPI_Watch_IgnoresTheRefusalOfAnotherCluster(t *testing.T) {
 	})
 }
 
-// The first server redirects to the leader of another cluster. That leader runs an older version, which
-// would not check the client's list of servers, so the client must not follow the redirect.
+// The first server redirects to the leader of another cluster. A proxy in front of that leader could
+// drop the client's list of servers, so the client must not follow the redirect.
 func TestClient_FirstServerIsAForeignFollower_ItsLeaderGetsNoRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		foreign := grantsOf("c2")

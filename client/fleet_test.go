@@ -280,8 +280,8 @@ func TestClient_WaitersAtAHealthyLeader_TakeTurnsAndAreSentOnce(t *testing.T) {
 	}
 }
 
-// The first server belongs to another cluster and runs an older version. It does not check the client's
-// list of servers, and queues the request.
+// The first server belongs to another cluster. A proxy has dropped the client's list of servers, so
+// the server queues the request.
 func TestClient_Waiter_LeavesTheQueueOfAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := counted(t, Config{}, queueing(leaderOf("c2", 1)), leaderOf("c1", 1), following(1))

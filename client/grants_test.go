@@ -18,7 +18,7 @@ import (
 // grants is a fake leader that grants, renews and expires leases by the clock of the synctest bubble.
 // Tests put endpoints that misbehave in front of it.
 type grants struct {
-	old bool // act as an older version without renew-many and batch
+	refusesBatches bool // act as a proxy that does not forward renew-many and batch
 
 	cluster string // the cluster ID; c1 if empty
 
@@ -99,7 +99,7 @@ func (g *grants) answer(method, path string, body []byte) any {
 	g.calls[path]++
 	switch path {
 	case "/v1/batch":
-		if g.old {
+		if g.refusesBatches {
 			return wire.Problem{Status: 404, Code: "not_found"}
 		}
 		var batch struct{ Calls []map[string]json.RawMessage }
@@ -142,7 +142,7 @@ func (g *grants) answer(method, path string, body []byte) any {
 	case "/v1/renew-many":
 		var a wire.RenewManyRequest
 		_ = json.Unmarshal(body, &a)
-		if g.old {
+		if g.refusesBatches {
 			return wire.Problem{Status: 404, Code: "not_found"}
 		}
 		if len(body) > 64<<10 || len(a.Renewals) > 512 {

@@ -31,8 +31,7 @@ import (
 //
 //   - The lease is granted. The server reports the grant on every connection, and replays it to a
 //     connection that arrives later. The first success ends the exchange. Closing the other
-//     connection is safe, because the request has left the queue. Even a server of an older version
-//     keeps the grant, because it takes back only a grant that it could not deliver.
+//     connection is safe, because the request has left the queue.
 //   - The second connection fails, for example at a limit on connections. The first connection
 //     still holds the position, so the second is retried. If no retry succeeds in time, the first
 //     ends with wait_timeout, and [Client.Acquire] joins the end of the queue under a new request

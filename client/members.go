@@ -12,7 +12,7 @@ import (
 )
 
 // All members may be replaced while a client runs, so it learns them from the header of each response.
-// That header is missing behind a proxy and at an older node, and the client then requests /v1/cluster.
+// That header may be missing behind a proxy, and the client then requests /v1/cluster.
 // In both cases, the members become spares; see spares.go.
 //
 // A list may be outdated, because its response was late or came from a node that lags. The next list

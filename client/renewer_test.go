@@ -207,17 +207,17 @@ func TestClient_Renew_Refusal_EndsTheLeaseImmediately(t *testing.T) {
 	})
 }
 
-// The client renews many leases in a few batches. If the server is too old to support renew-many, the
-// client renews each lease separately.
+// The client renews many leases in a few batches. If a proxy refuses renew-many, the client renews
+// each lease separately.
 func TestClient_Renew_BatchesManyLeases(t *testing.T) {
-	for _, old := range []bool{false, true} {
+	for _, refused := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newGrants()
-			g.old = old
+			g.refusesBatches = refused
 			c := clientOf(t, map[string]endpoint{"a:1": g.RoundTrip}, "a:1")
 			const ttl = 10 * time.Second
 			n := 500
-			if old { // each renewal needs its own request
+			if refused { // each renewal needs its own request
 				n = 50
 			}
 			var leases []*Lease
@@ -243,10 +243,10 @@ func TestClient_Renew_BatchesManyLeases(t *testing.T) {
 			if renewals < 18*n || renewals > 32*n {
 				t.Errorf("each lease was renewed %d times, want 18 to 32", renewals/n)
 			}
-			if !old && (renewals/batches < 20 || singles > n) || old && singles != renewals {
-				t.Errorf("old server: %v: %d renewals used %d batches and %d single requests; want large batches unless the server is old", old, renewals, batches, singles)
+			if !refused && (renewals/batches < 20 || singles > n) || refused && singles != renewals {
+				t.Errorf("batches refused: %v: %d renewals used %d batches and %d single requests; want large batches unless they are refused", refused, renewals, batches, singles)
 			}
-			t.Logf("old server: %v: %d renewals used %d batches and %d single requests", old, renewals, batches, singles)
+			t.Logf("batches refused: %v: %d renewals used %d batches and %d single requests", refused, renewals, batches, singles)
 			if err := c.Close(); err != nil {
 				t.Error(err)
 			}

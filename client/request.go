@@ -167,8 +167,7 @@ func (r request) httpRequest(ctx context.Context, url, key string) (*http.Reques
 //
 // Each change therefore carries the log index of the latest renewal that the client knows of, and
 // the server refuses the change if there was a later renewal. The later renewal may also be a
-// routine renewal in the background, in which case the client sends the change again. Older servers
-// ignore the header and apply changes in the order of arrival.
+// routine renewal in the background, in which case the client sends the change again.
 const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
 
 // namePath returns the escaped path of a lease or register. Slashes in the name are not escaped.

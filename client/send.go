@@ -154,8 +154,8 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 			return lostResponse(server, r, errPinUndecided)
 		}
 		// The server may have applied the request if it belongs to another life of the cluster (see
-		// cluster_pin.go), or to another cluster and runs an older version. That has no effect on
-		// the pinned cluster, but the client may move to the other cluster before the next attempt.
+		// cluster_pin.go), or to another cluster behind a proxy that drops clusterHeader. That has no
+		// effect on the pinned cluster, but the client may move to the other cluster before the next attempt.
 		if r.notIdempotent && o.status == http.StatusOK {
 			return lostResponse(server, r, errors.New(strings.TrimPrefix(err.Detail, host(server)+": ")))
 		}

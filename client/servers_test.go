@@ -206,7 +206,7 @@ func TestAPI_ClusterID_OverridesTheMajority(t *testing.T) {
 			if r.URL.Path != "/v1/status" {
 				t.Errorf("the other cluster received %s", r.URL)
 			}
-			return reply(wire.Status{Role: "leader", Term: 9, ClusterID: "c2"}) // as an older version, without headers
+			return reply(wire.Status{Role: "leader", Term: 9, ClusterID: "c2"}) // as behind a proxy that drops the headers
 		}
 		var gone atomic.Bool
 		nodes := network{"x:1": foreign, "y:2": foreign, "a:1": replaced(&gone, leaderOf("c1", 1), leaderOf("c2", 1))}

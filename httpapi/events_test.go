@@ -293,9 +293,9 @@ func TestEvents_Heartbeat_NamesTheCluster(t *testing.T) {
 	})
 }
 
-// Some older clients split lines only at line feeds, and treat everything with an id as a log
+// Some clients split lines only at line feeds, and treat everything with an id as a log
 // event. To them, the id of a heartbeat must look like part of a comment.
-func TestEvents_Heartbeat_ForOlderClients(t *testing.T) {
+func TestEvents_Heartbeat_HidesItsIDInAComment(t *testing.T) {
 	streaming(t, func(t *testing.T, _ *eventBackend, _ *Server, l *pipeListener) {
 		r := follow(t, l, "")
 		defer r.conn.Close()

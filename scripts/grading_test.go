@@ -26,7 +26,7 @@ func TestGradingCommands_GiveEachArchiveItsOwnRow(t *testing.T) {
 	labResult := func(lab string) string { return fmt.Sprintf(`{"lab":%q,"protection":true,"verdict":"passed"}`, lab) }
 	teacher := cloneWith(t, map[string]string{
 		"bin/leasehold": "", "Downloads/unrelated.csv.gz": "",
-		"data/class/kim/labs/old.json": labResult("old"), // as the commands of earlier releases have extracted it
+		"data/class/kim/labs/old.json": labResult("old"), // left from an earlier extraction
 	})
 	teacher.env = append(teacher.env, "HOME="+teacher.dir)
 	download := func(file, lab string) {

@@ -81,7 +81,7 @@ func TestItems_ItemWithoutID_IsRefused(t *testing.T) {
 	})
 }
 
-// Workers of earlier releases store only their name in the column owner, and may share the table.
+// A stored claim may have only the name of its worker in the column owner, without a random ID.
 func TestItems_ClaimWithoutRandomID_CountsAndReplaces(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		items := batches(t, db, 1)

@@ -55,7 +55,7 @@ type Grant struct {
 	// Slot is the number of the granted slot, or 0 for an exclusive grant.
 	Slot int `json:"slot,omitempty"`
 	// Generation is the same for all simultaneous holders of slots. For an exclusive grant, it equals
-	// Token. Older servers send none.
+	// Token.
 	Generation uint64 `json:"generation,omitempty"`
 }
 

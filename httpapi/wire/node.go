@@ -42,7 +42,7 @@ type Status struct {
 	// election.
 	HeartbeatTimeoutMillis int64 `json:"heartbeat_timeout_ms"`
 	// Level says which kinds of log entry this node understands, and StateLevel which kinds the
-	// cluster has used. Older versions send neither, and have level 1.
+	// cluster has used.
 	Level      int `json:"level,omitempty"`
 	StateLevel int `json:"state_level,omitempty"`
 }

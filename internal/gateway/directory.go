@@ -217,7 +217,7 @@ func (d *directory) record(n *node, key apiKey, report report, err error) {
 	d.voteLocked(report)
 	switch {
 	case d.origin.admits(report.origin):
-		d.origin.life = cmp.Or(d.origin.life, report.origin.life) // older nodes name it once they are upgraded
+		d.origin.life = cmp.Or(d.origin.life, report.origin.life) // a proxy may have dropped it from a refusal
 		d.learnMembersLocked(report, key)
 	case !d.origin.isUnknown():
 		d.logLocked(n, errOtherCluster)

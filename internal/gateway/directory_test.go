@@ -48,8 +48,8 @@ func TestDirectory_ExplainsThatMostServersAreNotMembers(t *testing.T) {
 }
 
 // The life is the value of the life header, which distinguishes a cluster from its restored copies.
-// Nodes of older releases send none. The gateway keeps the first life that it sees.
-func TestDirectory_LearnsTheLifeOnceTheNodesAreUpgraded(t *testing.T) {
+// A proxy may drop that header. The gateway keeps the first life that it sees.
+func TestDirectory_KeepsTheFirstLifeThatANodeReports(t *testing.T) {
 	d := newDirectory(Config{Servers: []string{"n1:8000"}, Logger: hclog.NewNullLogger()})
 	defer d.close()
 	status := &wire.Status{ID: "n1", Address: "n1:8000"}

@@ -128,7 +128,7 @@ func originOf(res *http.Response) origin {
 
 func (o origin) isUnknown() bool { return o.cluster == "" }
 
-// admits reports whether other names no different cluster or life. Older nodes name no life.
+// admits reports whether other names no different cluster or life. A proxy may drop the life header.
 func (o origin) admits(other origin) bool {
 	sameLife := o.life == other.life || o.life == "" || other.life == ""
 	return other.isUnknown() || o.cluster == other.cluster && sameLife

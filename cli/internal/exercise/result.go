@@ -8,7 +8,7 @@ import (
 // Result is the outcome of a check. It is also the format of the result files in data/exercises.
 type Result struct {
 	Exercise string `json:"exercise"`
-	// Verdict is empty in the files of older versions, which are never inconclusive.
+	// Verdict may be missing from a stored result. Such a result is never inconclusive.
 	Verdict Verdict `json:"verdict,omitempty"`
 	// Reason says why the check was inconclusive.
 	Reason string `json:"reason,omitempty"`

@@ -100,7 +100,7 @@ class World:
         self.frozen = set()  # nodes that accept connections, and never respond
         self.leader = None  # if it is set, the other nodes redirect to it
         self.members = ""  # the nodes that X-Leasehold-Members names
-        self.lists = True  # whether the nodes check X-Leasehold-Servers, which older versions ignore
+        self.lists = True  # whether the nodes check X-Leasehold-Servers, which a proxy may drop
         self.resolver = self  # each name has one address, which is known
         self.dials, self.idle = Counter(), Counter()  # of connections, by node
         self.requests = []

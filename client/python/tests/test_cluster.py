@@ -205,7 +205,7 @@ async def test_close_does_not_wait_if_no_request_was_sent(world: World, wait: fl
 
 
 @on_fake_clock
-async def test_waiter_leaves_the_queue_of_an_older_stranger(world):
+async def test_waiter_leaves_the_queue_of_a_stranger_that_does_not_check_the_list(world):
     async def queue_at_a(request):
         if request.node == "a":
             await silence()

@@ -30,7 +30,7 @@ export interface Identity {
 /** Returns undefined if the response does not come from a member of any cluster. */
 export function identityOf(response: HttpResponse): Identity | undefined {
   const cluster = response.header("x-leasehold-cluster");
-  // Older nodes do not name their life. The first life of a cluster has the ID of the cluster.
+  // A proxy may drop the life header. The first life of a cluster has the ID of the cluster.
   return cluster ? { cluster, life: response.header("x-leasehold-life") ?? cluster } : undefined;
 }
 
@@ -127,7 +127,7 @@ export class Pin {
     const identity = memberOf(server, response);
     const { status } = response;
     if (!this.identity) {
-      // A node of another cluster may redirect to an older leader, which would ignore the list.
+      // A node of another cluster may redirect to a leader behind a proxy that drops the list.
       const target = redirectOf(server, response);
       const staysInList =
         target && this.resolver.servers.map(addressOf).includes(addressOf(target));

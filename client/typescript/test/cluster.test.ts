@@ -71,14 +71,14 @@ test("a leader that cannot confirm the list gets the request again after a vote"
   assert.equal(world.now, 0);
 });
 
-test("a grant of an older server counts only if the vote confirms its cluster", async (t) => {
+test("a grant without a confirmed list counts only if the vote confirms its cluster", async (t) => {
   const world = new World(t);
   world.rule = (r) => ({ ...world.success(r), headers: {}, ...(r.host === "a" && stranger) });
   assert.equal((await world.settle(world.client.acquire("job"))).clusterId, "C");
   assert.equal(world.of("acquire").length, 2);
 });
 
-test("a waiter leaves the queue of an older server of another cluster", async (t) => {
+test("a waiter leaves the queue of another cluster that does not check the list", async (t) => {
   const world = new World(t);
   world.rule = ({ host, op }) => {
     if (host !== "a") return undefined;

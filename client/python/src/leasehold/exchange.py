@@ -42,7 +42,7 @@ class Identity(NamedTuple):
 
     @classmethod
     def of(cls, headers: dict[str, str]) -> "Identity":
-        # Older nodes do not name their life. The first life of a cluster has the ID of the cluster.
+        # A proxy may drop the life header. The first life of a cluster has the ID of the cluster.
         cluster = headers.get("x-leasehold-cluster", "")
         if not (cluster.isascii() and cluster.isalnum()):
             return cls("", "")
