@@ -25,7 +25,7 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version: '1.26', check-latest: true}
       - uses: mamba-org/setup-micromamba@v3
-      # The script takes about 50 minutes. It installs packages, so it needs root.
+      # The script takes about an hour. It installs packages, so it needs root.
       - run: sudo --preserve-env=CI env "PATH=$PATH" .ci/run --full
 
   search:
