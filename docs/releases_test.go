@@ -2,40 +2,30 @@ package docs_test
 
 import (
 	"os"
-	"regexp"
-	"slices"
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// The manual names exactly the releases that the compatibility checks read from scripts/releases.txt.
-func TestPages_NameEveryRelease(t *testing.T) {
+// The manual describes the current version, and the upgrade from the last release. After a new
+// release, this test finds the pages that are outdated.
+func TestPages_NameOnlyLastRelease(t *testing.T) {
 	releases := strings.Fields(readFile(t, "../scripts/releases.txt"))
-	commit := regexp.MustCompile(`\b[0-9a-f]{7,8}\b`)
-	// commitsIn returns the commits in those lines of a page that begin with the prefix.
-	commitsIn := func(page, prefix string) (commits []string) {
-		for line := range strings.Lines(readFile(t, page)) {
-			if strings.HasPrefix(line, prefix) {
-				commits = append(commits, commit.FindAllString(line, -1)...)
+	last, older := releases[0], releases[1:]
+	for _, page := range []string{"../CHANGELOG.md", "use/guarantees.md"} {
+		if !strings.Contains(readFile(t, page), last) {
+			t.Errorf("%s does not name the last release, %s", page, last)
+		}
+	}
+	for page, text := range texts(t, ".md") {
+		name := filepath.Base(page)
+		for _, release := range older {
+			identifiesMeasurement := name == "PERFORMANCE.md"
+			identifiesStoredFormat := name == "recovery.md" && release == "ff365442"
+			if strings.Contains(text, release) && !identifiesMeasurement && !identifiesStoredFormat {
+				t.Errorf("%s names the release %s, want only the last release, %s", page, release, last)
 			}
 		}
-		return commits
-	}
-
-	promised := commitsIn("use/guarantees.md", "The released versions")
-	slices.Reverse(promised) // that sentence begins with the oldest release
-	if !slices.Equal(promised, releases) {
-		t.Errorf("the compatibility promise names the releases %q, want %q", promised, releases)
-	}
-	if headings := commitsIn("operate/upgrade.md", "## Upgrading from "); !slices.Equal(headings, releases) {
-		t.Errorf("the upgrade notes have headings for %q, want %q", headings, releases)
-	}
-	if listed := commitsIn("operate/upgrade.md", "git rev-list"); !slices.Equal(listed, releases) {
-		t.Errorf("the command in the upgrade notes looks for %q, want %q", listed, releases)
-	}
-	changes := releases[:len(releases)-1] // the first release has no changes
-	if headings := commitsIn("../CHANGELOG.md", "## "); !slices.Equal(headings, changes) {
-		t.Errorf("the changelog has headings for %q, want %q", headings, changes)
 	}
 }
 
