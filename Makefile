@@ -3,7 +3,7 @@
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 PORT = 8200
 REPOSITORY =
-LAST_RELEASE = $(shell head -n 3 scripts/releases.txt)
+LAST_RELEASE = $(shell head -n 1 scripts/releases.txt)
 SOLUTIONS := examples/exercises/solutions
 
 # Some tools drop the permission to execute when they unpack a ZIP file.
@@ -186,10 +186,10 @@ check-clients: build
 	scripts/client-python.sh test
 	scripts/client-typescript.sh test
 
-# The programs in the READMEs of the recent releases must work with the current packages.
+# The programs in the READMEs of the last release must work with the current packages.
 check-readmes: build
-	for release in $(LAST_RELEASE); do \
-	scripts/client-python.sh readme $$release && scripts/client-typescript.sh readme $$release || exit; done
+	scripts/client-python.sh readme $(LAST_RELEASE)
+	scripts/client-typescript.sh readme $(LAST_RELEASE)
 
 check-conformance:
 	scripts/clients.sh
@@ -201,7 +201,7 @@ clients: check-clients ## test the Python and TypeScript clients, and run confor
 solutions: build ## test the exercises with right and wrong solutions (minutes)
 	$(if $(wildcard $(SOLUTIONS)),go -C $(SOLUTIONS) test -count=1 -parallel 3 -timeout 2h . $(ARGS))
 
-apidiff: ## check that the Go API is compatible with the releases
+apidiff: ## check the public Go packages against the last release
 	scripts/apidiff.sh
 
 kube-elector: ## compile examples/kube-elector (minutes the first time)

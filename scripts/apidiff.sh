@@ -1,79 +1,57 @@
 #!/usr/bin/env bash
-# Fails if an importable Go package has changed incompatibly since a released commit.
-# scripts/apidiff-known.txt lists the reports that are accepted.
+# Fails if a public Go package has changed incompatibly since the last release, unless the section
+# "Changes since" of CHANGELOG.md has the exact name in backquotes, such as `client.Lease.Token`.
 #
-#   scripts/apidiff.sh [COMMIT...]    the default is every commit in scripts/releases.txt
-#
-# The commits are read from the git history. If a commit is missing, as in a shallow clone, the
-# script says so and skips it. If the variable CI is set, a missing commit is an error.
+# The release is read from the git history. If it is missing, as in a shallow clone, the script says
+# so and succeeds. If the variable CI is set, a missing release is an error.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# The version is pinned here and not in go.mod, so that users of the module never download the tool.
-tool=golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
-# shellcheck disable=SC2046 # each commit is one word
-(($#)) || set -- $(<scripts/releases.txt)
+# These are the packages under "Compatibility" in docs/use/guarantees.md.
+public='client client/clienttest fence fence/sqlfence httpapi/wire examples/nodes'
+release=$(head -n 1 scripts/releases.txt)
 
 work=$(mktemp -d)
 trap 'rm -rf -- "$work"' EXIT
+if ! git archive -o "$work/old.tar" "$release"; then
+  echo "apidiff: NOT CHECKED: cannot read commit $release from the git history. Run git fetch --unshallow." >&2
+  [[ -z ${CI:-} ]] || exit 1
+  exit 0
+fi
+mkdir "$work/old"
+tar -xf "$work/old.tar" -C "$work/old"
 
 # With -trimpath, the build cache also serves a directory whose name differs in each run.
 GOFLAGS="$(go env GOFLAGS) -trimpath -buildvcs=false"
 export GOFLAGS
 
-# apidiff ARGUMENT...: runs the tool, and shows its standard error only if it fails.
-apidiff() {
-  [[ -x $work/apidiff ]] || GOBIN=$work go install "$tool"
-  "$work/apidiff" "$@" 2>"$work/stderr" || { cat "$work/stderr" >&2 && exit 1; }
+# The version is pinned here and not in go.mod, so that users of the module never download the tool.
+GOBIN=$work go install golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
+
+# breaks DIRECTORY: prints the incompatible changes of a package as lines "package.Name: change".
+# apidiff writes a method as (*Items[K]).Claim, which becomes Items.Claim.
+breaks() {
+  [[ -d $1 ]] || { echo "apidiff: the public package $1 was removed or moved" >&2 && exit 1; }
+  (cd "$work/old/$1" && "$work/apidiff" -w "$work/old.api" .) || exit
+  (cd "$1" && "$work/apidiff" -incompatible "$work/old.api" .) |
+    sed -E -e 's/^- \(\*([^)]*)\)/- \1/' -e 's/^(- [^:[]*)\[[^]]*\]/\1/' -e "s/^- /${1##*/}./"
 }
 
-# compare OLD NEW: prints the incompatible changes between two directories that contain a module.
-compare() {
-  local old=$1 new=$2 module commands directory current
-  module=$(go -C "$old" list -m)
+for package in $public; do breaks "$package"; done >"$work/breaks"
 
-  # apidiff ignores internal packages, but not main packages, which nobody can import either.
-  commands=$(go -C "$old" list -find -f '{{if eq .Name "main"}}{{.Dir}}{{end}}' ./...)
-  while read -r directory; do
-    [[ -z $directory ]] || rm -- "$directory"/*.go
-  done <<<"$commands"
-  [[ $(find "$old" -name '*.go' -not -name '*_test.go') ]] || return 0
+# A name of package lease is public only if the client's reference shows it.
+shown=$(go -C "$work/old" doc -all ./client | grep -Eo 'lease\.[A-Z][A-Za-z0-9]*' | paste -s -d '|' -)
+breaks lease | sed -E -n "/^($shown)[.,:]/p" >>"$work/breaks"
 
-  (cd "$old" && apidiff -m -w "$work/old.api" "$module") || exit
-  current=$work/${module//\//-}.api # exported only once for all releases
-  [[ -f $current ]] || (cd "$new" && apidiff -m -w "$current" "$module") || exit
-  apidiff -m -incompatible "$work/old.api" "$current" |
-    sed -n -e "s|^- \./|$module/|p" -e 's|^- package ||p' -e "s|^- |$module.|p"
-}
-
-# unknown COMMIT: copies those lines "NAME: CHANGE" whose name is not accepted for the commit.
-unknown() {
-  awk -v commit="$1" '
-    FILENAME != "-" { if ($1 == commit || $1 == "*") known[$2 ":"] = 1; next }
-    !($1 in known)' scripts/apidiff-known.txt -
-}
-
+unreleased=$(sed -n "/^## Changes since $release/,/^## /p" CHANGELOG.md)
 failed=0
-for commit; do
-  if ! git archive -o "$work/source.tar" "$commit" 2>"$work/stderr"; then
-    echo "apidiff: NOT CHECKED: cannot read commit $commit from the git history. Run git fetch --unshallow." >&2
-    cat "$work/stderr" >&2
-    [[ -z ${CI:-} ]] || failed=1
-    continue
-  fi
-  source=$(mktemp -d "$work/source.XXXXXX")
-  tar -xf "$work/source.tar" -C "$source"
-  while read -r file; do
-    compare "$source/${file%go.mod}" "${file%go.mod}"
-  done < <(cd "$source" && find . -name go.mod -not -path '*/testdata/*') >"$work/changes"
-
-  changes=$(unknown "$commit" <"$work/changes")
-  if [[ $changes ]]; then
-    printf 'apidiff: incompatible changes since %s:\n%s\n' "$commit" "$changes"
-    echo 'Keep the old names working, as "Compatibility" in CONTRIBUTING.md describes.'
-    failed=1
-  else
-    echo "apidiff: no unexpected change since $commit"
-  fi
-done
-exit "$failed"
+while read -r change; do
+  [[ $unreleased != *\`"${change%%[,:]*}"\`* ]] || continue
+  echo "apidiff: incompatible change since $release: $change"
+  failed=1
+done <"$work/breaks"
+if ((failed)); then
+  echo 'Undo these changes, or name them in an upgrade step, as "Compatibility" in CONTRIBUTING.md describes.'
+  exit 1
+fi
+echo "apidiff: no unexpected change since $release"

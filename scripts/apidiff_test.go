@@ -34,49 +34,63 @@ func (r repository) write(t *testing.T, name, text string) {
 	}
 }
 
-func TestAPIDiff_FailsOnlyOnIncompatibleChanges(t *testing.T) {
+func TestAPIDiff_FailsOnlyOnUnannouncedBreaksOfPublicNames(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it downloads apidiff; make check runs it")
 	}
 	t.Parallel()
-	r := newRepository(t, "scripts/apidiff.sh", "scripts/apidiff-known.txt")
+	r := newRepository(t, "scripts/apidiff.sh")
 	for name, text := range map[string]string{
-		"go.mod":          "module m\n\ngo 1.26\n",
-		"main.go":         "package main\n\nfunc Command() {}\nfunc main() {}\n",
-		"a/a.go":          "package a\n\nfunc Removed() {}\nfunc Changed(int) {}\n",
-		"a/internal/i.go": "package internal\n\nfunc Hidden() {}\n",
-		"gone/gone.go":    "package gone\n",
-		"nested/go.mod":   "module m/nested\n\ngo 1.26\n",
-		"nested/n.go":     "package nested\n\nfunc Removed() {}\n",
+		"go.mod":                  "module m\n\ngo 1.26\n",
+		"client/client.go":        "package client\n\nimport \"m/lease\"\n\ntype FieldError = lease.FieldError\n",
+		"client/new.go":           "package client\n\nfunc New() {}\n",
+		"client/clienttest/c.go":  "package clienttest\n",
+		"cluster/cluster.go":      "package cluster\n\nfunc Open() {}\n",
+		"examples/go.mod":         "module m/examples\n\ngo 1.26\n",
+		"examples/nodes/nodes.go": "package nodes\n\nfunc Start(int) {}\n",
+		"fence/fence.go":          "package fence\n",
+		"fence/sqlfence/items.go": "package sqlfence\n\ntype Items[K any] struct{}\n\nfunc (*Items[K]) Claim() {}\n",
+		"httpapi/wire/wire.go":    "package wire\n",
+		"lease/lease.go":          "package lease\n\ntype FieldError struct{ Field string }\ntype FieldErrors struct{}\n",
 	} {
 		r.write(t, name, text)
 	}
 	r.run(t, "git", "add", ".").expect(t, 0)
 	r.run(t, "git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false", "commit", "-qm", "release").expect(t, 0)
-	check := func() result { return r.run(t, "scripts/apidiff.sh", "HEAD") }
+	r.write(t, "scripts/releases.txt", "HEAD\n1111111\n")
+	check := func(changelog string) result {
+		r.write(t, "CHANGELOG.md", "## Changes since HEAD\n"+changelog+"\n")
+		return r.run(t, "scripts/apidiff.sh")
+	}
 
-	r.write(t, "main.go", "package main\n\nfunc main() {}\n")
-	r.write(t, "a/internal/i.go", "package internal\n")
-	r.write(t, "a/added.go", "package a\n\nfunc Added() {}\n")
-	check().expect(t, 0, "no unexpected change since HEAD")
+	r.run(t, "git", "rm", "-rq", "cluster").expect(t, 0)
+	r.write(t, "lease/lease.go", "package lease\n\ntype FieldError struct{ Field string }\n")
+	r.write(t, "client/added.go", "package client\n\nfunc Added() {}\n")
+	check("").expect(t, 0, "no unexpected change since HEAD")
 
-	r.write(t, "a/a.go", "package a\n\nfunc Changed(string) {}\n")
-	r.write(t, "nested/n.go", "package nested\n")
-	r.run(t, "git", "rm", "-rq", "gone").expect(t, 0)
-	r.write(t, "scripts/apidiff-known.txt", "another-commit m/a.Removed\nHEAD m/a.Change\n")
-	check().expect(t, 1, "m/a.Removed: removed", "m/a.Changed: changed from func(int) to func(string)", "m/gone: removed", "m/nested.Removed: removed")
+	r.write(t, "client/new.go", "package client\n")
+	r.write(t, "examples/nodes/nodes.go", "package nodes\n\nfunc Start(string) {}\n")
+	r.write(t, "fence/sqlfence/items.go", "package sqlfence\n\ntype Items[K any] struct{}\n")
+	r.write(t, "lease/lease.go", "package lease\n\ntype FieldError struct{}\n")
+	// A longer name, a shorter name and a name in another section do not announce a break.
+	check("`client.NewAPI` `sqlfence.Items`\n## Older releases\n`nodes.Start`").expect(t, 1,
+		"client.New: removed", "nodes.Start: changed from func(int) to func(string)",
+		"sqlfence.Items.Claim: removed", "lease.FieldError.Field: removed")
 
-	r.write(t, "scripts/apidiff-known.txt", "HEAD m/a.Removed\nHEAD m/a.Changed\nHEAD m/gone\nHEAD m/nested.Removed\n")
-	check().expect(t, 0)
+	const announced = "### Upgrade steps\n`client.New` `nodes.Start` `sqlfence.Items.Claim` `lease.FieldError.Field`"
+	check(announced).expect(t, 0)
 
-	r.write(t, "a/a.go", "package a\n\nvar Broken = missing\n")
-	check().expect(t, 1, "undefined: missing")
+	r.write(t, "httpapi/wire/wire.go", "package wire\n\nvar Broken = missing\n")
+	check(announced).expect(t, 1, "undefined: missing")
+
+	r.run(t, "git", "rm", "-rq", "client/clienttest").expect(t, 0)
+	check(announced).expect(t, 1, "client/clienttest was removed")
 }
 
 func TestAPIDiff_WithoutHistory_FailsOnlyInCI(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, "scripts/apidiff.sh")
-	r.write(t, "scripts/releases.txt", "2222222\n1111111\n")
-	r.run(t, "scripts/apidiff.sh").expect(t, 0, "NOT CHECKED", "2222222", "1111111", "git fetch --unshallow")
+	r.write(t, "scripts/releases.txt", "2222222\n")
+	r.run(t, "scripts/apidiff.sh").expect(t, 0, "NOT CHECKED", "2222222", "git fetch --unshallow")
 	r.run(t, "env", "CI=true", "scripts/apidiff.sh").expect(t, 1, "NOT CHECKED")
 }

@@ -1,7 +1,7 @@
-// Command lint enforces four kinds of project rules: which package may import which (arrows.go),
-// which packages other programs may import (public.go), where certain functions may be used
-// (calls.go), and what the shell scripts must avoid in order to run on macOS (portable.go). It prints
-// one line for each violation, and exits with code 1 if there are any.
+// Command lint enforces three kinds of project rules: which package may import which (arrows.go),
+// where certain functions may be used (calls.go), and what the shell scripts must avoid in order to
+// run on macOS (portable.go). It prints one line for each violation, and exits with code 1 if there
+// are any.
 //
 //	go run ./scripts/lint [MODULE DIRECTORY]
 //
@@ -30,9 +30,8 @@ func main() {
 	}
 	findings, goErr := lint(os.DirFS(dir))
 	unportable, scriptErr := lintScripts(os.DirFS(dir))
-	importable, publicErr := lintPublic(os.DirFS(dir))
-	findings = slices.Concat(findings, unportable, importable)
-	err := errors.Join(goErr, scriptErr, publicErr)
+	findings = slices.Concat(findings, unportable)
+	err := errors.Join(goErr, scriptErr)
 	for _, f := range findings {
 		fmt.Println(f)
 	}
