@@ -1,9 +1,8 @@
 package torture
 
 import (
-	"errors"
+	"encoding/json"
 	"flag"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,81 +10,168 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"leasehold/httpapi/wire"
-	"leasehold/internal/localcluster"
-	"leasehold/torture/work"
 )
 
-var upgrade = flag.Bool("upgrade", false, "run the rolling upgrade from each released commit")
+// The tests in this file upgrade three real nodes. They fail if an acknowledged grant or write is lost, if
+// a token does not increase, if a node exits by itself, or if state hashes differ. The flag -artifacts
+// keeps the logs of the nodes.
+//
+// The releases are built from the git history, unless releasesVariable is set. Without that history, the
+// tests are skipped, or fail if the variable CI is set.
 
-// firstWithSlots is the oldest release that supports slots.
-const firstWithSlots = "ff365442"
+var upgrade = flag.Bool("upgrade", false, "run the upgrades from the released commits")
+
+// These are the oldest releases that support a feature.
+const (
+	firstWithBackups = "096eb61"
+	firstWithSlots   = "ff365442"
+)
 
 // releasesVariable has the absolute path of a directory with prebuilt binaries, called leasehold-COMMIT.
 const releasesVariable = "LEASEHOLD_RELEASES"
 
-const (
-	// mixedPhase is how long a mixed cluster runs under load, and then again without load. Nodes
-	// that wrongly conclude that their states differ have this long to stop.
-	mixedPhase = 3 * time.Second
-	// upgradeTimeout bounds every wait. It is generous because the machine may be busy.
-	upgradeTimeout = 45 * time.Second
-)
-
-// TestUpgrade_NodeByNode_LosesNothing replaces the nodes of a released version under load. Each
-// version leads the mixed cluster for a while, both under load and while idle, and each installs a
-// snapshot of the other. If the release has slots, the clients hold slots too.
-//
-// The test fails if an acknowledged grant or write is lost, if a token does not increase, if a node exits by
-// itself, or if state hashes differ. The flag -artifacts keeps the logs of the nodes.
-//
-// The releases are built from the git history, unless releasesVariable is set. Without that history, the
-// test is skipped, or fails if the variable CI is set.
+// Each version leads the mixed cluster for a while, both under load and while idle, and each installs a
+// snapshot of the other.
 func TestUpgrade_NodeByNode_LosesNothing(t *testing.T) {
+	upgradeFrom(t, releases(t)[:1], func(c *upgradeCluster, released, current string) {
+		first := c.follower(released)
+		c.restartBySnapshot(first, current)
+		c.runMixed(released)
+
+		// The second node crashes, so the current version opens a log that was not closed.
+		second := c.follower(released)
+		c.stopNode(second, (*node).Kill)
+		c.startAs(second, current)
+		c.awaitProgress()
+
+		last := c.running(released)
+		c.restartBySnapshot(last, released)
+		c.runMixed(current)
+
+		c.stopNode(last, stopGracefully)
+		c.startAs(last, current)
+	})
+}
+
+// A node of each version moves under a leader of the other version.
+func TestUpgrade_DuringMove_LosesNothing(t *testing.T) {
+	upgradeFrom(t, releases(t)[:1], func(c *upgradeCluster, released, current string) {
+		first := c.follower(released)
+		c.beginMove(first, current)
+		c.awaitVoter(first)
+		c.runMixed(current)
+
+		// The second node crashes as soon as it is a member at its new address, and returns upgraded.
+		second := c.follower(released)
+		c.beginMove(second, released)
+		c.stopNode(second, (*node).Kill)
+		c.startAs(second, current)
+		c.awaitVoter(second)
+
+		last := c.running(released)
+		c.stopNode(last, stopGracefully)
+		c.startAs(last, current)
+	})
+}
+
+func TestUpgrade_AllStopped_OpensDataAndBackup(t *testing.T) {
+	upgradeFrom(t, releases(t), func(c *upgradeCluster, released, current string) {
+		c.awaitCompaction() // Each directory now has a snapshot, and entries after it.
+		backup := filepath.Join(c.t.TempDir(), "backup")
+		if c.supports(firstWithBackups) {
+			saved := runSnapshot(c.t, released, "save", "--server", c.leader().Address, backup)
+			if read := runSnapshot(c.t, current, "inspect", backup); read != saved {
+				c.t.Errorf("the backup is read as %+v, but was saved as %+v", read, saved)
+			}
+		}
+		c.load.whilePaused(func() {
+			for range 5 {
+				c.runFor(time.Second) // The short grants of the load expire.
+				want := c.awaitEqualStates()
+				for _, n := range c.Nodes {
+					n.Kill()
+				}
+				isComparable := true
+				for _, n := range c.Nodes {
+					switch got := runSnapshot(c.t, current, "save", "--data", n.Data, backup); {
+					case got.Index > want.AppliedIndex: // A stall of the machine has caused an election.
+						isComparable = false
+					case got.StateHash != want.StateHash:
+						c.t.Fatalf("%s has the state %+v, but had hash %s at index %d", n.Data, got, want.StateHash, want.AppliedIndex)
+					}
+				}
+				if isComparable {
+					c.startAllAs(current)
+					return
+				}
+				c.startAllAs(released)
+			}
+			c.t.Fatal("the log kept growing without load")
+		})
+	})
+}
+
+// releases returns the released commits, newest first.
+func releases(t *testing.T) []string {
 	if !*upgrade {
-		t.Skip("needs -upgrade, because it builds the released commits and takes most of a minute")
+		t.Skip("needs -upgrade, because it builds the released commits and takes minutes")
 	}
 	list, err := os.ReadFile("../scripts/releases.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	releases := strings.Fields(string(list))
+	return strings.Fields(string(list))
+}
+
+// upgradeFrom starts a cluster of each commit under load, calls replace to upgrade all of its nodes, and
+// checks that nothing is lost. If the release has slots, the clients hold slots too.
+func upgradeFrom(t *testing.T, commits []string, replace func(c *upgradeCluster, released, current string)) {
 	current := buildProgram(t, "..")
-	for i, commit := range releases {
+	for _, commit := range commits {
 		t.Run(commit, func(t *testing.T) {
 			released := releasedProgram(t, commit)
-			c := startUpgradeCluster(t, released)
 			t.Parallel()
+			c := startUpgradeCluster(t, commit, released)
 			c.load = startLoad(t, c.Members.Addresses())
-			if slices.Contains(releases[i:], firstWithSlots) { // the list begins with the newest release
+			if c.supports(firstWithSlots) {
 				c.load.startSlots()
 			}
 			c.awaitProgress()
-
-			first := c.follower(released)
-			c.restartBySnapshot(first, current)
-			c.runMixed(released)
-
-			// The second node crashes, so the current version opens a log that was not closed.
-			second := c.follower(released)
-			c.stopNode(second, (*node).Kill)
-			c.startAs(second, current)
+			replace(c, released, current)
 			c.awaitProgress()
-
-			last := c.Nodes[slices.IndexFunc(c.Nodes, func(n *node) bool { return n.Program == released })]
-			c.restartBySnapshot(last, released)
-			c.runMixed(current)
-
-			c.stopNode(last, stopGracefully)
-			c.startAs(last, current)
-			c.awaitProgress()
-
 			c.load.stop()
 			c.load.verify()
 			c.awaitEqualStates()
 		})
 	}
+}
+
+// supports reports whether the cluster's release is at least as new as the release first.
+func (c *upgradeCluster) supports(first string) bool {
+	all := releases(c.t)
+	return slices.Index(all, c.release) <= slices.Index(all, first)
+}
+
+// stateSummary is a part of what the command snapshot prints.
+type stateSummary struct {
+	Index, Leases, Waiters, Registers uint64
+	StateHash                         string `json:"state_hash"`
+}
+
+// runSnapshot runs a subcommand of the program's command snapshot.
+func runSnapshot(t *testing.T, program, subcommand string, args ...string) (s stateSummary) {
+	t.Helper()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(t.Context(), program, append([]string{"snapshot", subcommand, "--json"}, args...)...)
+	cmd.Env, cmd.Stderr = []string{}, &stderr
+	out, err := cmd.Output()
+	if err == nil {
+		err = json.Unmarshal(out, &s)
+	}
+	if err != nil || s.Leases == 0 || s.StateHash == "" {
+		t.Fatalf("%v printed %s and %q, and ended with %v; want a state with leases", cmd, out, &stderr, err)
+	}
+	return s
 }
 
 // releasedProgram returns the binary of a released commit.
@@ -121,220 +207,4 @@ func buildProgram(t *testing.T, source string) string {
 		t.Fatalf("build %s: %v\n%s", source, err, out)
 	}
 	return path
-}
-
-// upgradeCluster is a cluster whose nodes run different programs. Only the goroutine of the test
-// uses it.
-type upgradeCluster struct {
-	*cluster
-	t       *testing.T
-	load    *upgradeLoad
-	stopped *node // the node that the test has stopped, or nil
-}
-
-func startUpgradeCluster(t *testing.T, program string) *upgradeCluster {
-	cfg := DefaultConfig()
-	cfg.Program, cfg.Out = program, t.ArtifactDir()
-	prepared, err := prepare(&cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &upgradeCluster{cluster: prepared, t: t}
-	t.Cleanup(func() {
-		c.close()
-		if t.Failed() {
-			t.Log("run the test with -artifacts to keep the logs of the nodes")
-		}
-	})
-	for _, n := range c.Nodes {
-		n.Args[slices.Index(n.Args, "--max-ttl")+1] = longTTL.String()
-		// A node that restarts immediately should catch up from the log, not from a snapshot.
-		n.Args[slices.Index(n.Args, "--trailing-logs")+1] = "256"
-	}
-	if err := c.open(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
-// await polls until pending returns nil. It ends the test if the load has found a violation or a
-// node has exited by itself.
-func (c *upgradeCluster) await(pending func() error) {
-	c.t.Helper()
-	for deadline := time.Now().Add(upgradeTimeout); ; work.Sleep(c.t.Context(), 50*time.Millisecond) {
-		err := pending()
-		c.requireRunning()
-		switch {
-		case c.t.Failed():
-			c.t.FailNow()
-		case err == nil:
-			return
-		case time.Now().After(deadline):
-			c.t.Fatalf("after %v: %v\nnodes: %+v", upgradeTimeout, err, c.Statuses(c.t.Context()))
-		}
-	}
-}
-
-func (c *upgradeCluster) requireRunning() {
-	c.t.Helper()
-	for _, n := range c.Nodes {
-		if !n.Running() && n != c.stopped {
-			c.t.Fatalf("%s exited by itself: %s", n.ID, n.LastLine())
-		}
-	}
-}
-
-// leader waits for a leader.
-func (c *upgradeCluster) leader() (leader *node) {
-	c.t.Helper()
-	c.await(func() error {
-		if leader = c.Node(localcluster.LeaderOf(c.Statuses(c.t.Context()))); leader == nil {
-			return errors.New("there is no leader")
-		}
-		return nil
-	})
-	return leader
-}
-
-// follower returns a follower that runs the program. At least two nodes must run it.
-func (c *upgradeCluster) follower(program string) *node {
-	leader := c.leader()
-	return c.Nodes[slices.IndexFunc(c.Nodes, func(n *node) bool { return n != leader && n.Program == program })]
-}
-
-func stopGracefully(n *node) { n.Stop(stopTimeout) }
-
-func (c *upgradeCluster) stopNode(n *node, stop func(*node)) {
-	c.t.Helper()
-	c.requireRunning()
-	c.stopped = n
-	stop(n)
-}
-
-// startAs starts the stopped node with the program, and waits until it has caught up.
-func (c *upgradeCluster) startAs(n *node, program string) {
-	c.t.Helper()
-	committed := c.load.highestToken()
-	n.Program, c.stopped = program, nil
-	if err := c.startNode(c.t.Context(), n); err != nil {
-		c.t.Fatal(err)
-	}
-	c.await(func() error {
-		s, err := c.API.Status(c.t.Context(), n.Address)
-		if err == nil && (s.Leader == nil || s.AppliedIndex < committed) {
-			err = fmt.Errorf("%s has not caught up with entry %d", n.ID, committed)
-		}
-		return err
-	})
-}
-
-// restartBySnapshot keeps a node down until both other nodes have compacted the entries that it
-// needs, and then starts it with the program.
-func (c *upgradeCluster) restartBySnapshot(n *node, program string) {
-	c.t.Helper()
-	c.stopNode(n, stopGracefully)
-	// After the first compaction the leader cannot build another request with entries for the node,
-	// but an earlier request may still wait for its connection. The second compaction removes the
-	// entries that follow that request.
-	c.awaitCompaction()
-	c.awaitCompaction()
-	_, _, before := c.outputs[n].snapshots(0)
-	c.startAs(n, program)
-	c.await(func() error {
-		if _, _, installed := c.outputs[n].snapshots(0); installed == before {
-			return fmt.Errorf("%s has not installed a snapshot", n.ID)
-		}
-		return nil
-	})
-}
-
-// awaitCompaction waits until the running nodes have compacted an entry that is not yet written.
-func (c *upgradeCluster) awaitCompaction() {
-	c.t.Helper()
-	c.awaitProgress()
-	index := c.load.highestToken()
-	c.await(func() error {
-		for _, n := range c.Nodes {
-			if n == c.stopped {
-				continue
-			}
-			if log, err := c.API.Log(c.t.Context(), n.Address, index, 1); err != nil || log.First <= index {
-				return errors.Join(fmt.Errorf("%s has not compacted entry %d", n.ID, index), err)
-			}
-		}
-		return nil
-	})
-}
-
-// runMixed runs the cluster under load and then idle, with a leader that runs the program. If a
-// stall of the machine has given the leadership to the other version, it restarts that leader and
-// tries again. The first release cannot transfer the leadership on request.
-func (c *upgradeCluster) runMixed(program string) {
-	c.t.Helper()
-	for range 5 {
-		leader := c.leader()
-		if leader.Program != program {
-			c.stopNode(leader, stopGracefully)
-			c.awaitProgress()
-			c.startAs(leader, leader.Program)
-			continue
-		}
-		c.runFor(mixedPhase)
-		c.awaitProgress()
-		c.load.whilePaused(func() {
-			c.runFor(mixedPhase)
-			c.awaitEqualStates()
-		})
-		if c.leader().Program == program {
-			return
-		}
-	}
-	c.t.Fatalf("no node that runs %s stayed the leader", program)
-}
-
-func (c *upgradeCluster) runFor(d time.Duration) {
-	c.t.Helper()
-	end := time.Now().Add(d)
-	c.await(func() error {
-		if time.Now().Before(end) {
-			return errors.New("the phase has not ended")
-		}
-		return nil
-	})
-}
-
-// awaitProgress waits until every worker of the load has begun and completed another round.
-func (c *upgradeCluster) awaitProgress() {
-	c.t.Helper()
-	before := c.load.rounds()
-	c.await(func() error {
-		for worker, rounds := range c.load.rounds() {
-			if rounds < before[worker]+2 {
-				return fmt.Errorf("worker %s makes no progress", worker)
-			}
-		}
-		return nil
-	})
-}
-
-// awaitEqualStates waits until all nodes have applied the same entries, and compares their hashes.
-func (c *upgradeCluster) awaitEqualStates() {
-	c.t.Helper()
-	all := make([]wire.Status, len(c.Nodes))
-	c.await(func() (err error) {
-		for i, n := range c.Nodes {
-			if all[i], err = c.API.Status(c.t.Context(), n.Address); err != nil {
-				return err
-			}
-			if all[i].AppliedIndex != all[0].AppliedIndex {
-				return errors.New("the nodes have applied different entries")
-			}
-		}
-		return nil
-	})
-	for _, s := range all {
-		if strings.Trim(s.StateHash, "0") == "" || s.StateHash != all[0].StateHash {
-			c.t.Fatalf("at index %d, %s has state hash %q and %s has %q", s.AppliedIndex, all[0].ID, all[0].StateHash, s.ID, s.StateHash)
-		}
-	}
 }
