@@ -93,8 +93,8 @@ func TestCluster_FiftyLeaderCrashes(t *testing.T) {
 }
 
 // Under load, replication to a follower continues after the follower has repeatedly rejected
-// entries. If the library's pipelined replication were enabled, it would stop permanently. A full disk
-// causes the rejections. A real server would exit on that error, but the node in this test keeps running.
+// entries. A full disk causes the rejections. A real server would exit on that error, but the node in
+// this test keeps running.
 func TestCluster_FollowerRejectsEntries_CatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
