@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	"leasehold/client"
 	"leasehold/httpapi/wire"
 	"leasehold/internal/plain"
-	"leasehold/lease"
 )
 
 func (p *program) membersCommand() *urfave.Command {
@@ -114,21 +114,20 @@ func memberNote(m wire.Member, leader *wire.Node) string {
 	return m.Waiting
 }
 
-// levelNote lists the level of each member if some member does not support slots.
+// levelNote lists the level of each member if the levels differ.
 func levelNote(c wire.Cluster) string {
-	var levels []string
-	needed := lease.LevelOf(lease.Acquire{Slots: 2})
-	lowest := needed
+	var levels []int
+	var parts []string
 	for _, m := range c.Members {
 		if m.Level != 0 { // the level is unknown if the member has never responded
-			levels = append(levels, fmt.Sprintf("%s has level %d", m.ID, m.Level))
-			lowest = min(lowest, m.Level)
+			levels = append(levels, m.Level)
+			parts = append(parts, fmt.Sprintf("%s has level %d", m.ID, m.Level))
 		}
 	}
-	if lowest == needed {
+	if len(slices.Compact(levels)) < 2 {
 		return ""
 	}
-	return fmt.Sprintf("%s; slots need level %d on every member, so finish the upgrade", strings.Join(levels, ", "), needed)
+	return strings.Join(parts, ", ") + "; a feature of the highest level needs that level on every member, so finish the upgrade"
 }
 
 // faultToleranceNote says whether the cluster can lose one more voter, and what to do if not.
