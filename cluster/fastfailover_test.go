@@ -154,8 +154,7 @@ func TestFastFailover_ReachesVoterThatWasRestarted(t *testing.T) {
 	})
 }
 
-// A node with fast failover turned off behaves like a node of an older version: it never reports
-// that the leader has crashed.
+// A node with fast failover turned off never reports that the leader has crashed.
 func TestFastFailover_NeedsReportsOfMajority(t *testing.T) {
 	for _, tc := range []struct {
 		size int

@@ -9,6 +9,7 @@ import (
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
 	"leasehold/lease"
+	"leasehold/transport"
 )
 
 // grownFromOne returns a cluster of three voters that n1 formed alone, after n1 has lost its disk.
@@ -92,6 +93,43 @@ func TestSoleInitialMember_ClaimedLater_Stops(t *testing.T) {
 		c.Isolate("n1")
 		expectConflict(t, c, "n1", "has formed a second cluster")
 	})
+}
+
+// A node that is too old to be a peer does not name the member that it dials. Its probes must still keep a
+// wiped node from forming a second cluster, or stop that cluster.
+func TestSoleInitialMember_ClaimedByATooOldNode_DoesNotServe(t *testing.T) {
+	for _, delay := range []time.Duration{0, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			c := grownFromOne(t, clustertest.Options{})
+			c.Crash("n2")
+			c.Crash("n3")
+			id := c.Disk("n2").Identity()
+			hello := transport.Hello{
+				ID: id.ID, Address: id.Address, Incarnation: id.Incarnation, ClusterID: id.ClusterID,
+				Founders: id.Founders, Listed: id.FoundersAt, Formed: true, Running: true,
+			}
+			old, err := transport.Open(transport.Config{
+				Address: id.Address, Network: c.Net.Host(id.Address),
+				Self: func() transport.Hello { return hello }, Admit: func(string, transport.Hello) error { return nil },
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer old.Close()
+			n1 := c.Start("n1")
+			time.Sleep(delay)
+			for range 25 {
+				if _, err := old.Probe(t.Context(), "n1:8000"); err == nil {
+					t.Fatal("n1 has accepted a probe without a level")
+				}
+				time.Sleep(200 * time.Millisecond)
+			}
+			if n1.Ready() == nil {
+				t.Errorf("n1 serves a second cluster, although probes began after %v", delay)
+			}
+			c.Close("n1")
+		})
+	}
 }
 
 // If a sole initial member also has --join, it forms no cluster while the --join addresses do not

@@ -174,6 +174,8 @@ func (m *Manager) requestAdmission(ctx context.Context, addresses []string) (_ *
 			}
 		}
 		switch {
+		case errors.Is(err, errTooOld): // The operator must act, so this reason replaces any other.
+			waiting = err.Error()
 		case err != nil:
 			waiting = cmp.Or(waiting, err.Error())
 		case response.Index != 0:
