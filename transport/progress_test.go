@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,18 +31,18 @@ func (n slowNetwork) Dial(ctx context.Context, to string) (net.Conn, error) {
 type slowConn struct {
 	net.Conn
 	rate     int
-	deadline time.Time
+	deadline atomic.Pointer[time.Time] // a progress report extends it during a Write
 }
 
 func (c *slowConn) SetDeadline(t time.Time) error {
-	c.deadline = t
+	c.deadline.Store(&t)
 	return c.Conn.SetDeadline(t)
 }
 
 func (c *slowConn) Write(p []byte) (int, error) {
 	takes := time.Duration(len(p)) * time.Second / time.Duration(c.rate)
-	if left := time.Until(c.deadline); !c.deadline.IsZero() && left < takes {
-		time.Sleep(left)
+	if d := c.deadline.Load(); d != nil && !d.IsZero() && time.Until(*d) < takes {
+		time.Sleep(time.Until(*d))
 		return 0, os.ErrDeadlineExceeded
 	}
 	time.Sleep(takes)
@@ -86,9 +87,15 @@ func TestTransport_Raft_SlowLink(t *testing.T) {
 		if _, err := c.Write(make([]byte, size)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("stalled Write: got %v, want a timeout", err)
 		}
+
+		idle, err := near.Raft().Dial("n2:1", timeout) // Raft does not use a connection after an error.
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer idle.Close()
 		start := time.Now()
-		c.SetDeadline(start.Add(timeout))
-		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		idle.SetDeadline(start.Add(timeout))
+		if _, err := idle.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("stalled Read: got %v, want a timeout", err)
 		}
 		conntest.WantElapsed(t, start, timeout)

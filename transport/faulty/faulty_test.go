@@ -242,7 +242,8 @@ func TestConn_Close_FreesReaderAndWriter(t *testing.T) {
 		for _, direction := range []faults.Direction{faults.Out, faults.In, faults.Both} {
 			check := func(t *testing.T, p *labPair) {
 				ended := make(chan error, 2)
-				go func() { _, err := p.near.Read(make([]byte, 1)); ended <- err }()
+				reading, _ := p.dial() // A Raft connection does not read while it writes.
+				go func() { _, err := reading.Read(make([]byte, 1)); ended <- err }()
 				begin(t, p.injector1, faults.Fault{Kind: faults.Cut, Direction: direction})
 				writing := make(chan struct{})
 				go func() {
@@ -256,6 +257,7 @@ func TestConn_Close_FreesReaderAndWriter(t *testing.T) {
 					synctest.Wait()
 				}
 				p.near.Close()
+				reading.Close()
 				for range 2 {
 					select {
 					case err := <-ended:
