@@ -34,6 +34,24 @@ func TestLab_MachineFails_NamesTheErrorAndKeepsTheSavedResult(t *testing.T) {
 	}
 }
 
+func TestRedisLab_FailsForAMisspelledImportButNotForAFailedDownload(t *testing.T) {
+	t.Parallel()
+	const program = "package main\n\nfunc main() {}\n"
+	for library, code := range map[string]int{"strngs": 1, "example.com/absnt": 1, "example.com/absent": 3} {
+		files := map[string]string{
+			"examples/go.mod":               "module m\ngo 1.21\n",
+			"examples/redis-server/main.go": program,
+			"examples/batch-sync/main.go":   program,
+			"examples/batch-sync/edited.go": "package main\n\nimport _ \"" + library + "\"\n",
+		}
+		if library == "example.com/absent" {
+			files["examples/go.mod"] += "require example.com/absent v1.0.0\n"
+			files["examples/go.sum"] = "example.com/absent v1.0.0 h1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n"
+		}
+		cloneWith(t, files).run(t, "env", "GOPROXY=off", "scripts/lab.sh", "7", "--yes").expect(t, code, "edited.go")
+	}
+}
+
 func TestLab_UnexpectedResultOnAHealthyMachine_Fails(t *testing.T) {
 	c := newCluster(t)
 	const lab = "#!/usr/bin/env bash\nset -euo pipefail\nsource scripts/labs/lib.sh\nbegin_lab --yes\nlab_cluster 3\nexpect 'the sum' 2 3\n"
