@@ -132,7 +132,10 @@ func init() {
 }
 `
 
-const pythonLibraries = `import sys
+const pythonLibraries = `import os, sys
+
+# PYTHONPATH may add the working directory, in which a file of the solution could hide a library.
+sys.path = [entry for entry in sys.path if os.path.realpath(entry) != os.getcwd()]
 
 try:
     import dataclasses, http.client, http.server, json, secrets, tempfile, threading

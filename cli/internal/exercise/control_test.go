@@ -3,6 +3,8 @@ package exercise
 import (
 	"context"
 	"errors"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -39,6 +41,24 @@ func TestCheck_BlamesTheSolutionOnlyIfTheControlPasses(t *testing.T) {
 		if r.Verdict != tt.verdict || reported != tt.verdict || !strings.Contains(r.Reason, tt.reason) || controls != tt.controls {
 			t.Errorf("%s: got %+v, reported as %s, after %d controls; want %s with the reason %q after %d",
 				name, r, reported, controls, tt.verdict, tt.reason, tt.controls)
+		}
+	}
+}
+
+func TestPythonControl_DoesNotImportTheFilesOfTheSolution(t *testing.T) {
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("SKIPPED: the Python control is not tested, because python3 is not installed")
+	}
+	job := &Job{Dir: t.TempDir(), Scratch: t.TempDir()}
+	writeFile(t, filepath.Join(job.Dir, "main.py"), "")
+	writeFile(t, filepath.Join(job.Dir, "secrets.py"), "raise ImportError('this file belongs to the solution')")
+	if err := Build(t.Context(), job); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{":libraries", ".", job.Dir} {
+		t.Setenv("PYTHONPATH", path)
+		if err := confirm(t.Context(), job, Stage{}, &Failure{}); verdictOf(err) != Failed {
+			t.Errorf("with PYTHONPATH=%s, got %v, want the failure of the solution", path, err)
 		}
 	}
 }
