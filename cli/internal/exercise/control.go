@@ -44,6 +44,7 @@ func (s Stage) runControl(ctx context.Context, job *Job) error {
 	if len(job.Command) > 0 && filepath.Dir(job.Command[0]) == job.Scratch {
 		_ = os.Remove(job.Command[0]) // makes room for the control's binary; a failed build has left none
 	}
+	removeOversizedFiles(job.Scratch)
 	dir, err := os.MkdirTemp(job.Scratch, "control")
 	if err != nil {
 		return err
@@ -52,6 +53,18 @@ func (s Stage) runControl(ctx context.Context, job *Job) error {
 	own.Dir, own.Scratch = dir, dir
 	own.IsDefault, own.Notef = false, func(string, ...any) {}
 	return job.Control(ctx, &own, s)
+}
+
+// removeOversizedFiles frees the space that an endless write loop has filled, so that the control does not
+// blame the machine for it. Smaller files stay, because a correct solution may have needed their space.
+func removeOversizedFiles(dir string) {
+	const maxFileSize = 256 << 20 // far more than a correct solution needs, even with a preallocated log
+	_ = filepath.Walk(dir, func(path string, info os.FileInfo, err error) error {
+		if err == nil && info.Size() > maxFileSize {
+			_ = os.Remove(path) // if the file stays, the result is at worst inconclusive
+		}
+		return nil
+	})
 }
 
 // causeOf prefers the output of a failure to its explanation, which is addressed to a student.

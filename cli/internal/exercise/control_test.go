@@ -3,6 +3,7 @@ package exercise
 import (
 	"context"
 	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -41,6 +42,25 @@ func TestCheck_BlamesTheSolutionOnlyIfTheControlPasses(t *testing.T) {
 		if r.Verdict != tt.verdict || reported != tt.verdict || !strings.Contains(r.Reason, tt.reason) || controls != tt.controls {
 			t.Errorf("%s: got %+v, reported as %s, after %d controls; want %s with the reason %q after %d",
 				name, r, reported, controls, tt.verdict, tt.reason, tt.controls)
+		}
+	}
+}
+
+func TestCheck_BlamesAFullDiskOnTheSolutionOnlyIfAFileIsOversized(t *testing.T) {
+	for size, want := range map[int64]Verdict{64 << 20: NoVerdict, 300 << 20: Failed} {
+		job := &Job{Scratch: t.TempDir()}
+		journal := filepath.Join(job.Scratch, "store", "journal")
+		if err := errors.Join(os.Mkdir(filepath.Dir(journal), 0o700), os.WriteFile(journal, nil, 0o600), os.Truncate(journal, size)); err != nil {
+			t.Fatal(err)
+		}
+		job.Control = func(context.Context, *Job, Stage) error {
+			if _, err := os.Stat(journal); err == nil {
+				return errors.New("no space left")
+			}
+			return nil
+		}
+		if err := confirm(t.Context(), job, Stage{}, &Failure{}); verdictOf(err) != want {
+			t.Errorf("with a file of %d bytes, got %#v, want the verdict %s", size, err, want)
 		}
 	}
 }
