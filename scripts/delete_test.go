@@ -1,6 +1,7 @@
 package scripts_test
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 )
@@ -25,4 +26,15 @@ func TestMakeWipe_DeletesNothingIfItHasAnUnknownWord(t *testing.T) {
 	}
 	c.run(t, "test", "-e", filepath.Join(c.folder, "n1")).expect(t, 0)
 	c.make(t, "stop", "wipe", "NODES=3").expect(t, 0, "deleted the cluster")
+}
+
+func TestMakeWipe_IgnoresTheVariablesOfACallingMakefile(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start", "--manual").expect(t, 0)
+	course := filepath.Join(t.TempDir(), "Makefile")
+	if err := os.WriteFile(course, []byte("all:\n\t$(MAKE) wipe\none:\n\t$(MAKE) wipe N=2\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.make(t, "-f", course, "one", "N=3").expect(t, 2, "nothing was deleted", `"N=2"`)
+	c.make(t, "-f", course, "all", "N=3", "ARGS=--yes --json").expect(t, 0, "deleted the cluster")
 }
