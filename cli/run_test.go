@@ -84,6 +84,8 @@ func TestRun_UsageErrors(t *testing.T) {
 		{"status --server 8002", "use 127.0.0.1:8002"},
 		{"help nosuch", "nosuch"},
 		{"--nosuch", "leasehold: flag provided but not defined: --nosuch"},
+		{"--json get a", "leasehold: the flag --json goes after the command, as in: leasehold COMMAND --json"},
+		{"-server=a:1 get a", "leasehold: the flag --server goes after the command"},
 		{"acquire", "leasehold acquire: the NAME of a lease is missing"},
 		{"acquire a b", "leasehold acquire: expected one NAME, got 2"},
 		{"acquire a --nosuch", "leasehold acquire: flag provided but not defined: --nosuch"},
