@@ -45,7 +45,8 @@ const views = {
 };
 
 function resize() {
-  const narrow = innerWidth < designWidth * minZoom;
+  // On a phone that is held sideways, the tour takes nearly half of the width (see playground.css).
+  const narrow = innerWidth < designWidth * minZoom || (Boolean(app.tour?.isOpen) && innerHeight < 500);
   // The real height of the notices depends on the zoom through line wrapping, so using it could oscillate.
   const noticeCount = root.querySelectorAll('.notices p').length;
   const noticesHeight = noticeCount && 17 + 19 * noticeCount;
@@ -127,10 +128,26 @@ function onKey(event) {
   }
 }
 
+/**
+ * Makes a double click count as one click. The first click may have put another button under the pointer, or given
+ * the same button a new meaning. Only a control with the attribute data-repeats is meant to be clicked rapidly.
+ * @param {MouseEvent} event
+ */
+function ignoreRepeatedClick(event) {
+  const target = /** @type {Element} */ (event.target);
+  if (event.detail < 2 || target.closest('[data-repeats]')) return;
+  // Pressing a button would take the focus from where the first click has put it. Elsewhere, it selects a word.
+  if (event.type === 'mousedown' && !target.closest('button, .backdrop')) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
 restoreTheme();
 new ResizeObserver(resize).observe(document.documentElement);
 addEventListener('resize', resize);
 addEventListener('keydown', onKey);
+addEventListener('mousedown', ignoreRepeatedClick, { capture: true });
+addEventListener('click', ignoreRepeatedClick, { capture: true });
 for (const type of ['pointermove', 'pointerdown', 'keydown']) addEventListener(type, () => { app.attendedAt = performance.now(); });
 addEventListener('hashchange', () => {
   app.route = parseRoute(location.hash);

@@ -243,3 +243,17 @@ func (h *holderProcess) signal(signal syscall.Signal) {
 		h.t.Fatal(err)
 	}
 }
+
+// The first click puts the button "Freeze Bob" under the pointer.
+func TestFencingViewTakesADoubleClickForOneClick(t *testing.T) {
+	c := startCluster(t, 3, steady...)
+	p := open(t, c.leader().url+"/#fencing")
+	p.waitForStatus("Leader")
+	p.click("Add client")
+	waitForDemoLease(c, "alice", 0)
+	p.doubleClick("main", "Add client")
+	waitForDemoLease(c, "alice", 1)
+	if got := strings.Join(p.texts(".versus button"), ", "); !strings.Contains(got, "Freeze Bob") || strings.Contains(got, "Carol") {
+		t.Errorf("after a double click on Add client, the buttons are %s, want only Alice and Bob, who is not frozen", got)
+	}
+}

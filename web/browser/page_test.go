@@ -304,6 +304,17 @@ func (p *page) clickElement(description, expression string) {
 	})
 }
 
+// doubleClick is like clickIn, but clicks the same point again after the UI has been drawn.
+func (p *page) doubleClick(scope, name string) {
+	p.t.Helper()
+	eval[bool](p, "addEventListener('mouseup', ({ x, y }) => { window.clickedAt = [x, y]; }, true), true")
+	p.clickIn(scope, name)
+	p.waitForFrame()
+	point := eval[[]float64](p, "clickedAt")
+	p.do(chromedp.MouseClickXY(point[0], point[1], chromedp.ClickCount(2)))
+	p.waitForFrame()
+}
+
 // showView clicks the tab of a view, such as "Leases", and waits until the view is drawn.
 func (p *page) showView(name string) {
 	p.t.Helper()

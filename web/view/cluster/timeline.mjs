@@ -76,9 +76,9 @@ function replayControls({ player }) {
   const onchange = (/** @type {Event} */ event) => { player.slowdown = Number(/** @type {HTMLSelectElement} */ (event.target).value); };
   return [
     h('span.row.transport', { key: 'transport' },
-      iconButton('previous', 'Previous message', () => player.step(-1)),
+      iconButton('previous', 'Previous message', () => player.step(-1), { 'data-repeats': true }),
       button(player.playing ? 'Pause' : 'Play', () => player.toggle(), { icon: player.playing ? 'pause' : 'play', class: 'main play' }),
-      iconButton('next', 'Next message', () => player.step(1))),
+      iconButton('next', 'Next message', () => player.step(1), { 'data-repeats': true })),
     h('span.speed.wide', { key: 'speed' },
       h('select.btn', { 'aria-label': 'Speed', value: String(player.slowdown), onchange },
         slowdowns.map((factor) => h('option', { value: String(factor) }, `${number(factor)}× slower`))),
