@@ -1,6 +1,8 @@
 package browser_test
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -154,7 +156,7 @@ func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 
 func TestPlayground_LetsAStudentEditAndSkipSteps(t *testing.T) {
 	p := openTour(t, "Heal the network")
-	p.waitForText("#tour", "You have skipped a command in step 2")
+	p.waitForText("#tour", "You have not completed step 2")
 	p.clickIn("#tour", "Edit")
 	p.waitFor("document.activeElement.value.endsWith('heal')")
 	p.press("; echo '<b>edited</b>'\r")
@@ -180,7 +182,7 @@ func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
 	p.waitForNoText("#tour", "is right")
 	p.click("Read on anyway")
 	p.waitForText("#tour", "is right")
-	p.waitForText("#tour", "did not give the result")
+	p.waitForText("#tour", "which your commands did not give")
 
 	p.turnTo("Next", "What you have seen")
 	p.clickIn("#tour", "Figure 8")
@@ -192,8 +194,8 @@ func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
 }
 
 func TestPlayground_RepeatedCommandsNeverBlockTheTour(t *testing.T) {
-	p := openTour(t, "Find the token")
-	p.runInstead("leasehold renew; echo alice has token 4") // An open block continues after a failure.
+	p := openTour(t, "Write without a token")
+	p.runInstead("leasehold renew; echo value by alice, too late") // An open block continues after a failure.
 	p.waitForText("#tour", "Run again")
 	p.runInstead("leasehold renew; sleep 9999")
 	p.waitForText("#terminal", "Any later commands were not run")
@@ -205,7 +207,132 @@ func TestPlayground_RepeatedCommandsNeverBlockTheTour(t *testing.T) {
 	p.clickIn("#tour", "Run")
 	p.waitForText("#tour", "Run again")
 
-	// Now that a later block is done, a repetition could save the wrong token.
-	p.turnTo("Back", "Find the token")
+	// Now that a later block is done, a repetition could spoil its result.
+	p.turnTo("Back", "Write without a token")
 	p.waitForText(".commands [aria-disabled=true]", "Done")
+}
+
+// typeBlocks types the commands of a step into the terminal, one line at a time, and waits until the tour has accepted them.
+func (p *page) typeBlocks(step string) {
+	p.t.Helper()
+	for _, block := range commandsAndOutput.FindAllStringSubmatch(step, -1) {
+		for line := range strings.Lines(strings.ReplaceAll(block[1], "bin/", "")) {
+			p.enter(strings.TrimSpace(line))
+		}
+		p.waitForText("#tour article", collapseSpaces(block[2]))
+	}
+	p.waitFor("document.querySelector('#tour .turn .main')")
+}
+
+func TestPlayground_TourAcceptsTypedCommands(t *testing.T) {
+	p := openTour(t, "Acquire a lease")
+	p.enter("leasehold acquire jobs/nightly --ttl 2h --holder alice") // The log shows that this has the effect of the curl line.
+	p.enter("leasehold acquire --holder bob jobs/nightly", "held")
+	p.waitForText("#tour", "The refused request has entered the log")
+	for _, step := range tourSteps(t)[2:7] {
+		p.clickIn("#tour", "Next")
+		p.typeBlocks(step)
+		if got := p.texts("#tour .warning")[0]; got != "" {
+			t.Errorf("after the typed commands of %q, the tour warns: %s", p.texts("#tour h3")[0], got)
+		}
+		if strings.Contains(step, "`expire`") {
+			p.waitFor(`/expire entry at index|which was already free/.test(document.querySelector('#tour article').innerText)`)
+		}
+	}
+}
+
+// runBlock clicks Run, and waits until the tour has accepted the result.
+func (p *page) runBlock() {
+	p.t.Helper()
+	done := len(p.texts(".commands:not(:has(.main))"))
+	p.clickOn(".commands .main")
+	p.waitFor("document.querySelectorAll('.commands:not(:has(.main))').length > %s", done)
+}
+
+// openTourWithAlice completes the steps in which alice acquires the lease and saves her token.
+func openTourWithAlice(t *testing.T) *page {
+	t.Helper()
+	p := openTour(t, "Acquire a lease")
+	p.runBlock()
+	p.runBlock()
+	p.turnTo("Next", "Find the token")
+	p.runBlock()
+	p.turnTo("Next", "Let the lease expire")
+	p.click("Skip the question")
+	return p
+}
+
+func TestPlayground_TourNamesTheEntryThatGaveBobTheLease(t *testing.T) {
+	t.Run("expire", func(t *testing.T) {
+		p := openTourWithAlice(t)
+		p.enter("leasehold acquire --holder bob --ttl 1h --wait 5m jobs/nightly &")
+		p.waitForText(".list", "bob")
+		p.enter(`leasehold renew --holder alice --token $ALICE --ttl 5s jobs/nightly`)
+		p.waitForText("#terminal .output", "holder bob")
+		p.enter(`BOB=$(leasehold get jobs/nightly | awk '$1 == "token" { print $2 }'); echo $BOB`)
+		p.waitForText("#tour article", "an expire entry at index "+p.terminalOutput()+".")
+	})
+	t.Run("acquire", func(t *testing.T) {
+		p := openTourWithAlice(t)
+		p.runInstead(`leasehold renew --holder alice --token $ALICE --ttl 5s jobs/nightly; echo renewed; sleep 9999`)
+		p.waitForText("#terminal .output", "renewed")
+		p.clickIn("#terminal", "Stop")
+		p.waitForText("#tour .warning", "These commands were stopped. Run them again.")
+		eventually(t, func() error {
+			if p.enter("leasehold list"); strings.Contains(p.terminalOutput(), "alice") {
+				return errors.New("alice still holds the lease")
+			}
+			return nil
+		})
+		p.runBlock()
+		bob := match(t, `bob has token (\d+)`, p.terminalOutput())[1]
+		p.waitForText("#tour article", "Entry "+bob+" gave bob the lease, which was already free.")
+		p.waitForNoText("#tour article", "expire entry")
+	})
+}
+
+func TestPlayground_TourAdvisesNoRetryThatMustFail(t *testing.T) {
+	p := openTour(t, "Acquire a lease")
+	p.enter("leasehold acquire --holder carol --ttl 1h jobs/nightly")
+	p.clickIn("#tour", "Run")
+	p.waitForText("#terminal .output", `"held"`)
+	p.waitForText("#tour .commands", "Read on anyway")
+	match(t, `^This step needs alice to hold jobs/nightly, but log entry \d+ granted it to carol. To see its result, click “Start over”.$`, p.texts("#tour .warning")[0])
+}
+
+func TestPlayground_TourTakesADoubleClickForOneClick(t *testing.T) {
+	p := visitPlayground(t, "?tour")
+	p.doubleClick("#tour", "Next")
+	if got := p.texts("#tour .subtitle")[0]; !strings.HasPrefix(got, "Step 2 of") {
+		t.Errorf("after a double click on Next, the tour shows %q, want step 2", got)
+	}
+}
+
+// visibleHeight is a JavaScript function that returns how many pixels of an element's height the user can see.
+const visibleHeight = `((element) => {
+  const { left, width } = element.getBoundingClientRect();
+  return Array.from({ length: innerHeight }, (_, y) => document.elementFromPoint(left + width / 2, y)).filter((e) => element.contains(e)).length;
+})`
+
+func TestPlayground_TourCanBeReadOnAPhone(t *testing.T) {
+	cardOfStep := regexp.MustCompile(`8100/#[^ )]+(?: "(.*?)")?\)`)
+	for _, size := range [][2]int64{{390, 720}, {844, 340}, {932, 380}} {
+		t.Run(fmt.Sprint(size[0], "x", size[1]), func(t *testing.T) {
+			p := visitPlayground(t, "?tour")
+			p.resize(size[0], size[1])
+			for i, step := range tourSteps(t) {
+				if i > 0 {
+					p.clickIn("#tour", "Next")
+					card := cmp.Or(cardOfStep.FindStringSubmatch(step)[1], "Nodes")
+					p.waitFor("((card) => "+visibleHeight+"(card) >= Math.min(200, card.offsetHeight - 2))(document.querySelector(%s))", fmt.Sprintf("main .card[aria-label=%q]", card))
+				}
+				p.waitFor(visibleHeight + "(document.querySelector('#tour article')) >= 130")
+				p.waitFor(visibleHeight + "(document.querySelector('#tour h3')) >= 20")
+				p.checkWidth(fmt.Sprint("step ", i+1))
+				if strings.Contains(step, "**Predict:**") {
+					p.waitFor("document.querySelector('.question').getBoundingClientRect().bottom <= document.querySelector('.turn').getBoundingClientRect().top")
+				}
+			}
+		})
+	}
 }

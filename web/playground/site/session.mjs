@@ -21,6 +21,8 @@ import { clusterUsage, Invocation } from './verbs.mjs';
 /** @typedef {{pid: number, print: (text: string) => void, printError: (text: string) => void, signal: AbortSignal}} Job */
 /** @typedef {{print: (kind: 'output' | 'bad', text: string, pid?: number) => void, clear: () => void, draw: () => void}} Screen */
 
+/** @typedef {'finished' | 'stopped' | 'failed'} Ending An input has finished if all its commands have run, whatever their exit codes. */
+
 /** The next command waits for this many milliseconds, so that it does not overtake a command in the background. */
 const headStart = 500;
 
@@ -53,7 +55,7 @@ const refusals = [
 
 export class Session {
   /** @type {Map<string, string>} */
-  #variables = new Map([['?', '0']]);
+  variables = new Map([['?', '0']]);
 
   /** @type {Map<number, AbortController>} The commands in the background, by their process IDs. */
   #background = new Map();
@@ -87,9 +89,10 @@ export class Session {
   }
 
   /**
-   * Runs an input, and reports whether it has reached its end.
+   * Runs an input.
    * @param {string} text
    * @param {{stopsAtFailure: boolean}} options Whether the input ends if a command other than the last one fails.
+   * @returns {Promise<Ending>}
    */
   async run(text, { stopsAtFailure }) {
     this.#foreground = new AbortController();
@@ -97,19 +100,19 @@ export class Session {
     this.screen.draw();
     try {
       let code = 0;
-      for (const command of commandsOf(text, this.#variables)) {
+      for (const command of commandsOf(text, this.variables)) {
         signal.throwIfAborted();
         if (code !== 0 && stopsAtFailure) throw new Error(`The command has failed with the exit code ${code}.`);
         const pid = ++this.#lastPid;
         code = await (command.background ? this.#detach(command, pid) : this.#execute(command, pid, signal)) ?? 0;
-        this.#variables.set('?', String(code));
+        this.variables.set('?', String(code));
       }
-      return !signal.aborted;
+      return signal.aborted ? 'stopped' : 'finished';
     } catch (error) {
-      this.#variables.set('?', '1');
+      this.variables.set('?', '1');
       this.#report(/** @type {Error} */ (error));
       if (/[^\\][\n;]/.test(text)) this.screen.print('bad', 'Any later commands were not run.\n');
-      return false;
+      return signal.aborted ? 'stopped' : 'failed';
     } finally {
       this.#foreground = null;
       this.screen.draw();
@@ -122,7 +125,7 @@ export class Session {
   #detach(command, pid) {
     const job = new AbortController();
     this.#background.set(pid, job);
-    this.#variables.set('!', String(pid));
+    this.variables.set('!', String(pid));
     const ended = this.#execute(command, pid, job.signal).catch(this.#report).then(() => {
       this.#background.delete(pid);
       this.screen.draw();
@@ -141,7 +144,7 @@ export class Session {
     if (saves) {
       const value = new RegExp(`^${saves.field} +(\\S+)`, 'm').exec(captured)?.[1];
       if (!value) throw new Error(`${captured}${saves.name} was not set, because the output has no field “${saves.field}”. Check whether the earlier commands have succeeded.`);
-      this.#variables.set(saves.name, value);
+      this.variables.set(saves.name, value);
     }
     return code;
   }
@@ -151,7 +154,7 @@ export class Session {
     const invocation = new Invocation(this.app, this.script, job);
     const line = [program.replace(/^(\.\/)?(bin\/|scripts\/)?|\.exe$/g, ''), ...args].join(' ');
     const [, name, value] = /^([A-Za-z_]\w*)=([^]*)/.exec(program) ?? [];
-    if (name && args.length === 0) this.#variables.set(name, value);
+    if (name && args.length === 0) this.variables.set(name, value);
     else if (/^curl( |$)/.test(line)) await curl(this.app, args, job).then(() => invocation.settle());
     else if (/^cluster\.sh( |$)/.test(line)) await invocation.cluster(args);
     else if (/^leasehold cluster( |$)/.test(line)) await invocation.cluster(args.slice(1));

@@ -2,6 +2,7 @@
 // The Markdown must also read naturally on GitHub, so its structure is a matter of convention:
 //
 //   - Each heading begins a step, and the step's first link to a view of the web UI selects its picture.
+//     The title of that link names the card that a phone shows.
 //   - A block of the language "sh" holds commands, and a block of "text" directly after it holds their output.
 //   - A numbered list holds the choices of a question. A step has at most one.
 //   - The paragraph that begins with "Answer 2 is right:" repeats and explains the right choice.
@@ -13,6 +14,7 @@
  * @property {string} title
  * @property {Element[]} elements Everything below the heading.
  * @property {string} view The fragment of the URL that shows the step's picture.
+ * @property {string} card The name of a card in that view.
  */
 
 /** @type {(element: Element) => boolean} */
@@ -37,6 +39,23 @@ export function isExpected(block, output) {
   return true;
 }
 
+/**
+ * Reports whether a text has all commands of a block, in their order. Spaces, quotes and the paths of the programs
+ * may differ, and a value may stand for its variable.
+ * @param {Element} block
+ * @param {string} text
+ * @param {Map<string, string>} variables
+ */
+export function hasCommands(block, text, variables) {
+  const commandsIn = (/** @type {string} */ lines) => lines
+    .replace(/\$(\w+)/g, (variable, name) => variables.get(name) ?? variable)
+    .replace(/(\.\/)?(bin\/|scripts\/)|cluster\.sh|http:\/\/|\\\n|["'$ ]/g, '')
+    .split(/[\n;]/).filter(Boolean);
+  const missing = commandsIn(block.textContent ?? '');
+  for (const command of commandsIn(text)) if (command === missing[0]) missing.shift();
+  return missing.length === 0;
+}
+
 /** @type {(element: Element, pattern: RegExp) => number} */
 const numberIn = (element, pattern) => Number(pattern.exec(element.textContent ?? '')?.[1] ?? 0);
 
@@ -56,6 +75,6 @@ export function readSteps() {
   }
   return sections.map(([heading, ...elements]) => {
     const link = elements.map((element) => element.querySelector('a[href^="#"]')).find(Boolean);
-    return { title: heading.textContent ?? '', elements, view: link?.getAttribute('href') ?? '#cluster' };
+    return { title: heading.textContent ?? '', elements, view: link?.getAttribute('href') ?? '#cluster', card: link?.getAttribute('title') ?? 'Nodes' };
   });
 }
