@@ -24,7 +24,7 @@ export function clusterCommand({ history }, args, id) {
 export const program = (api) => clusterCommand(api, '').trim().replace(/scripts\/cluster\.sh$/, 'bin/leasehold cluster').split(' ').at(-2) ?? 'leasehold';
 
 /** @param {string} word */
-const quote = (word) => (/^[\w.,:/%@=+-]+$/.test(word) ? word : `'${word.replaceAll('\'', '\'\\\'\'')}'`);
+export const quote = (word) => (/^[\w.,:/%@=+-]+$/.test(word) ? word : `'${word.replaceAll('\'', '\'\\\'\'')}'`);
 
 /**
  * Returns a node's address, with the port that --server requires.

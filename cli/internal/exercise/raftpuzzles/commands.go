@@ -22,8 +22,8 @@ type command struct {
 	sleep   time.Duration
 	// typo says why a terminal would refuse the command too, so that it has no effect.
 	typo refusal
-	// node receives the fault or the request. It is an ID or "leader".
-	node string
+	// nodes receive the fault or the request. Each is an ID or "leader".
+	nodes []string
 	// isConditional reports whether the command follows &&.
 	isConditional bool
 	// lasts is the duration of a fault, or 0 if it lasts until it is healed.
@@ -132,6 +132,8 @@ func parseWords(words []string) ([]command, error) {
 		return parseFault(args[1:])
 	case slices.Contains(reads, args[0]) && !slices.Contains(args, "remove"):
 		return nil, nil
+	case strings.HasPrefix(args[0], "-"):
+		return typo("the flag %s goes after the command", args[0])
 	case slices.Contains(args, "get") && args[0] == "register", slices.Contains(args, "save") && args[0] == "snapshot":
 		return nil, nil
 	}
@@ -208,60 +210,6 @@ func parseCluster(args []string) ([]command, error) {
 		case arg != "5" && arg != "--manual":
 			return nil, fmt.Errorf("the check cannot replay %q, because the puzzles use the nodes n1 to n5 in manual mode", utf8text.Clip(verb+" "+arg))
 		}
-	}
-	return []command{c}, nil
-}
-
-// faultFlags has the valid values of each flag that is passed on to "leasehold fault".
-var faultFlags = map[string]*regexp.Regexp{
-	"--peers":     regexp.MustCompile(`^n[1-5](,n[1-5])*$`),
-	"--index":     number,
-	"--direction": regexp.MustCompile(`^(in|out|both)$`),
-}
-
-var faultID = regexp.MustCompile(`^f\d+$`)
-
-// parseFault accepts only the faults whose effect depends neither on chance nor on the speed of messages.
-func parseFault(args []string) ([]command, error) {
-	if len(args) > 0 && args[0] == "list" {
-		return nil, nil
-	}
-	if len(args) == 0 || !slices.Contains([]string{"cut", "entry_limit", "entry-limit", "heal"}, args[0]) {
-		return nil, errors.New(`of "leasehold fault", the check can replay only cut, entry_limit and heal`)
-	}
-	kind := args[0]
-	c := command{args: []string{"fault", kind}}
-	for rest := args[1:]; len(rest) > 0; rest = rest[1:] {
-		if kind == "heal" && faultID.MatchString(rest[0]) {
-			c.args = append(c.args, rest[0])
-			continue
-		}
-		flag, value, hasValue := strings.Cut(rest[0], "=")
-		if !hasValue && len(rest) > 1 {
-			rest = rest[1:]
-			value = rest[0]
-		}
-		var err error
-		switch valid := faultFlags[flag]; {
-		case flag == "--for":
-			c.lasts, err = parseSeconds(value)
-		case flag == "--server":
-			c.node, _, err = parseAddress(value)
-		case valid != nil && valid.MatchString(value):
-			c.args = append(c.args, flag, value)
-		default:
-			err = fmt.Errorf("the check cannot replay the flag %q with the value %q", utf8text.Clip(flag), utf8text.Clip(value))
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	namesNoNode := c.node == "" || c.node == "leader"
-	if namesNoNode && slices.Equal(c.args, []string{"fault", "heal"}) {
-		return []command{{args: []string{"cluster", "heal"}}}, nil
-	}
-	if c.node == "" {
-		return nil, errors.New("a fault applies to one node; select it with --server")
 	}
 	return []command{c}, nil
 }

@@ -33,7 +33,7 @@ func read(t *testing.T, text string) (string, error) {
 		} else if c.sleep > 0 {
 			text = "sleep " + c.sleep.String()
 		}
-		all = append(all, strings.TrimSpace(c.node+" "+text))
+		all = append(all, strings.TrimSpace(strings.Join(c.nodes, ",")+" "+text))
 	}
 	return strings.Join(all, "; "), cmp.Or(err, s.invalid)
 }
@@ -52,6 +52,9 @@ func TestReadCommands_AcceptsCommandsAsTheyArePrinted(t *testing.T) {
 		"kill n1\nstop\nsleep 1\nwipe\nstart 5 --manual":                           "cluster kill n1; cluster stop; sleep 1s",
 		"leasehold fault heal f2 --server=https://example.org/nodes/n4":            "n4 fault heal f2",
 		"leasehold fault heal": "cluster heal",
+		"leasehold fault -index=04 entry-limit --for 1h --ca x --peers n2 --peers n3 --server a:8001":      "n1 fault entry-limit --peers n2 --peers n3 --index 04",
+		"leasehold fault --server a:8001,a:8002 heal --server a:8003":                                      "n1,n2,n3 fault heal",
+		"leasehold fault; leasehold fault --json list; leasehold fault cut -h":                             "",
 		`curl -sS localhost:8100/nodes/n2/v1/acquire -d '{"holder":"#'\''$"}' &`:                           `n2 {POST /v1/acquire {"holder":"#'$"} false 0}`,
 		"curl -sSL --noproxy '*' http://127.0.0.1:8001/v1/release \\\n  -d {}":                             "n1 {POST /v1/release {} true 0}",
 		"curl -sLm1.5 -XPOST 127.0.0.1:8100/v1/acquire -d'{\n\"a\":1\n}' 2>&1 | jq .code":                  `leader {POST /v1/acquire {"a":1} true 1500000000}`,
@@ -113,8 +116,14 @@ func TestReadCommands_NamesTheLineAndTheCause(t *testing.T) {
 		"LEASEHOLD_SERVER=x leasehold fault heal": "with --server",
 		"leasehold acquire a":                     "with curl",
 		"leasehold fault disk_full":               "only cut, entry_limit and heal",
-		"leasehold fault cut":                     "select it with --server",
-		"leasehold fault cut --ca x":              `flag "--ca"`,
+		"leasehold fault --schedule x":            "only cut, entry_limit and heal",
+		"leasehold fault cut --for 1h":            "select it with --server",
+		"leasehold fault cut --server a:8001":     "needs the flag --for",
+		"leasehold fault cut --for 5":             "not a duration",
+		"leasehold fault cut --nosuch":            "not defined: -nosuch",
+		"leasehold fault heal -- --ca=x":          "unexpected argument",
+		"leasehold fault cut --peers n2,clients":  "a cut from the clients",
+		"leasehold --json get a":                  "goes after the command",
 		"curl example.org/v1/acquire -d {}":       "does not name one node",
 		"curl 127.0.0.1:8001/v1/control -d {}":    `requests to "/v1/control"`,
 		"curl 127.0.0.1:8001/v1/renew -d @x":      "reads no other file",

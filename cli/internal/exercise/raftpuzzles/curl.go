@@ -80,7 +80,7 @@ func parseCurl(args []string) (_ []command, err error) {
 		return nil, errors.New("the check reads no other file; put the body on the line")
 	}
 	r.path, r.follows = path, r.follows || node == "leader" // as a gateway does
-	return []command{{node: node, request: r}}, nil
+	return []command{{nodes: []string{node}, request: r}}, nil
 }
 
 var (

@@ -155,10 +155,15 @@ func (r *replay) checkSurvivors() error {
 }
 
 func (r *replay) begin(c command) error {
-	address, err := r.addressOf(c.node)
+	var addresses []string
+	for _, node := range c.nodes {
+		address, err := r.addressOf(node)
+		if err != nil {
+			return err
+		}
+		addresses = append(addresses, address)
+	}
 	switch {
-	case err != nil:
-		return err
 	case c.typo != "":
 		return c.typo
 	case c.sleep > 0:
@@ -170,14 +175,14 @@ func (r *replay) begin(c command) error {
 	case c.request != nil:
 		e := &exchange{command: c, done: make(chan struct{})}
 		r.pending = append(r.pending, e)
-		go r.send(e, address)
+		go r.send(e, addresses[0])
 		select {
 		case <-e.done:
 		case <-time.After(responseTimeout):
 		}
 		return nil
 	case c.args[0] == "fault":
-		c.args = slices.Concat(c.args[:2], []string{"--server", address}, c.args[2:])
+		c.args = slices.Concat(c.args[:2], []string{"--server", strings.Join(addresses, ",")}, c.args[2:])
 		if !c.is("heal") {
 			c.args = append(c.args, "--for", cmp.Or(c.lasts, 24*time.Hour).String())
 		}
@@ -196,9 +201,6 @@ func (r *replay) address(i int) string { return process.Address(r.basePort + 1 +
 // addressOf returns the address of the node that an ID or "leader" names. Without a leader, that word
 // names any running node, as it does at a gateway.
 func (r *replay) addressOf(name string) (string, error) {
-	if name == "" {
-		return "", nil
-	}
 	var address string
 	var leaderTerm uint64
 	for i, n := range r.history.last().nodes {
