@@ -159,6 +159,7 @@ func TestPlayground_SavesAFileThatThePuzzleAccepts(t *testing.T) {
 	eval[bool](p, "HTMLAnchorElement.prototype.click = function () { window.savedName = this.download; }, URL.createObjectURL = (blob) => { window.saved = blob; }, true")
 	p.click("Save…")
 	p.click("2-unknown.txt")
+	p.waitForText("dialog", "Question: Which rule keeps a later leader from undoing this grant?")
 	p.submitDialog("Save", fields{"Your answer": "Leader Completeness.\rIt's in section 5.4 \\"})
 	dir, text := t.TempDir(), eval[string](p, "saved.text()")
 	if err := os.WriteFile(filepath.Join(dir, eval[string](p, "savedName")), []byte(text), 0o644); err != nil {

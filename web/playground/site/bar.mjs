@@ -5,6 +5,7 @@ import { button } from '../../view/controls.mjs';
 import { showDialog } from '../../view/dialogs.mjs';
 import { h, render } from '../../view/dom.mjs';
 import { nodesThatAre, send } from './connection.mjs';
+import { puzzleRow } from './puzzles.mjs';
 import { externalLink } from './tour.mjs';
 
 /** @import { App } from '../../app.mjs' */
@@ -57,11 +58,12 @@ async function respondsSlowly() {
  * @param {App} app
  * @param {Terminal} terminal
  * @param {Links} links
+ * @param {import('./puzzles.mjs').Puzzle[] | null} puzzles Null unless the student has come to solve them.
  */
-export async function showBar(app, terminal, links) {
+export async function showBar(app, terminal, links, puzzles) {
   /** @type {boolean[]} */
   let recent = [];
-  const draw = () => render(/** @type {HTMLElement} */ (document.getElementById('bar')), h('section.row', { 'aria-label': 'Playground' },
+  const draw = () => render(/** @type {HTMLElement} */ (document.getElementById('bar')), [h('section.row', { 'aria-label': 'Playground' },
     h('p', { role: 'status' }, recent.filter(Boolean).length > toleratedSamples
       ? h('b.bad', null, 'This computer is too slow for five nodes at the moment, so they may time out. Close other tabs and programs.')
       : [h('b', null, 'Playground.'), ' Five real nodes run in this tab. A reload starts a new cluster.']),
@@ -69,10 +71,13 @@ export async function showBar(app, terminal, links) {
     button('Run it on your computer…', () => explainLocalCluster(links), { class: 'small push' }),
     button('New cluster…', askForNewCluster, { class: 'small' }),
     button('Tour', () => app.tour?.toggle(), { class: 'small main tour', 'aria-expanded': app.tour?.isOpen }),
-    button('Terminal', () => terminal.toggle(), { class: 'small main terminal', 'aria-expanded': terminal.isOpen })));
+    button('Terminal', () => terminal.toggle(), { class: 'small main terminal', 'aria-expanded': terminal.isOpen })),
+  puzzles && puzzleRow(puzzles, draw)]);
+  document.body.classList.toggle('with-puzzles', puzzles !== null);
+  dispatchEvent(new Event('resize')); // The web UI fits its cards into the remaining space.
   terminal.addEventListener('change', draw);
-  // The commands of a puzzle would be lost with the cluster.
-  onbeforeunload = (event) => { if (app.transcript.isPlaying) event.preventDefault(); };
+  // The commands of a puzzle, or the completed steps of the tour, would be lost with the cluster.
+  onbeforeunload = (event) => { if (app.transcript.isPlaying || app.tour?.isHalfway) event.preventDefault(); };
   for (; ; await sleep(samplePeriod)) {
     draw();
     recent = [...recent, await respondsSlowly()].slice(-samples);

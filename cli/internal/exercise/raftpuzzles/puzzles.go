@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"leasehold/cli/internal/exercise"
+	"leasehold/internal/puzzletext"
 )
 
 // Exercise is exercise 5.
@@ -32,55 +33,43 @@ var Exercise = exercise.Exercise{
 }
 
 type puzzle struct {
-	name  string
-	about string
-	goal  goal
+	puzzletext.Text
+	goal goal
 	// atEnd requires the goal to hold after the last command. Other goals may hold after any command.
-	atEnd    bool
-	hint     string
-	question string
+	atEnd bool
+	hint  string
 }
 
 var puzzles = []puzzle{
 	{
-		name:     "two-leaders",
-		about:    "two nodes believe at the same time that they lead",
-		goal:     twoLeaders,
-		hint:     "A leader steps down when it learns of a higher term. Keep that news from it, and let it continue to run.",
-		question: "Which rule keeps the two leaders from granting the same lease?",
+		Text: puzzletext.TwoLeaders,
+		goal: twoLeaders,
+		hint: "A leader steps down when it learns of a higher term. Keep that news from it, and let it continue to run.",
 	},
 	{
-		name:  "unknown",
-		about: "a client is told that the outcome is unknown, and holds the lease in the end",
+		Text:  puzzletext.Unknown,
 		goal:  unknownButGranted,
 		atEnd: true,
 		hint: "A leader responds with 504 if it cannot commit an entry in time, but it keeps the entry. " +
 			"Let the entry reach a majority after the response, before another leader overwrites it.",
-		question: "Which rule keeps a later leader from undoing this grant?",
 	},
 	{
-		name:  "three-terms",
-		about: "three nodes have three different entries at one index",
-		goal:  threeEntries,
+		Text: puzzletext.ThreeTerms,
+		goal: threeEntries,
 		hint: "Each new leader appends entries without any client. A limit that you set before its election " +
 			"keeps those entries in its own log.",
-		question: "Which rule keeps the nodes from applying different commands at this index?",
 	},
 	{
-		name:  "lost-entry",
-		about: "an entry that four of the five nodes have stored disappears",
-		goal:  lostEntry,
+		Text: puzzletext.LostEntry,
+		goal: lostEntry,
 		hint: "Follow Figure 8 of the paper. A leader must copy an entry of an earlier term, but none of its own term, " +
 			"while the fifth node has an entry of a term between those two.",
-		question: "Which rule keeps a leader from telling a client that such an entry is committed?",
 	},
 	{
-		name:  "shortest-log",
-		about: "the node with the shortest log wins an election",
-		goal:  shortestLogWins,
+		Text: puzzletext.ShortestLog,
+		goal: shortestLogWins,
 		hint: "A voter compares the terms of the last entries first, and the lengths only if those terms are equal. " +
 			"Start from the previous puzzle, and give the first leader more entries to copy.",
-		question: "Which rule ensures that the winner has every committed entry, although its log is the shortest?",
 	},
 }
 
@@ -101,8 +90,8 @@ func control(ctx context.Context, job *exercise.Job, _ exercise.Stage) error {
 func stages() (all []exercise.Stage) {
 	for _, p := range puzzles {
 		all = append(all, exercise.Stage{
-			Name:  p.name,
-			About: p.about,
+			Name:  p.Name,
+			About: p.Goal,
 			Check: p.check,
 			Limit: maxCommands * 2 * responseTimeout,
 		})
@@ -114,7 +103,7 @@ func stages() (all []exercise.Stage) {
 // something. Of several such files, it can choose only the file with the original name, and it returns an
 // error even then.
 func findFile(dir, puzzleName string) (string, error) {
-	number := 1 + slices.IndexFunc(puzzles, func(p puzzle) bool { return p.name == puzzleName })
+	number := 1 + slices.IndexFunc(puzzles, func(p puzzle) bool { return p.Name == puzzleName })
 	original := fmt.Sprintf("%d-%s.txt", number, puzzleName)
 	entries, _ := os.ReadDir(dir) // an unreadable directory has no files
 	var found []string
@@ -147,7 +136,7 @@ func answer(dir, puzzleName string) (string, error) {
 
 // check replays the attempts in a file until one has not failed.
 func (p puzzle) check(ctx context.Context, job *exercise.Job) error {
-	file, err := findFile(job.Dir, p.name)
+	file, err := findFile(job.Dir, p.Name)
 	if file == "" {
 		return &exercise.Failure{Explanation: err.Error() + ".", Proven: true}
 	} else if err != nil {
@@ -194,7 +183,7 @@ func (p puzzle) checkAttempt(ctx context.Context, job *exercise.Job, file string
 		for _, line := range logs {
 			job.Notef("  %s", line)
 		}
-		job.Notef("%s", p.question)
+		job.Notef("%s", p.Question)
 		if s.answer == "" {
 			job.Notef("Write your answer at the end of %s.", file)
 		}
