@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
 
@@ -73,6 +74,48 @@ func TestLeases_AcquireRenewRelease(t *testing.T) {
 	if got := c.readLease("jobs/a+b"); got.Last.How != "released" {
 		t.Errorf("the cluster has %+v, want a released lease", got)
 	}
+}
+
+func TestLeases_TabOwnsExactlyItsGrantsAfterAReload(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	url := c.leader().url + "/#leases"
+	acquire := func(p *page, name string) {
+		t.Helper()
+		p.waitForLeader(c)
+		p.clickIn(".tools", "Acquire")
+		p.submitDialog("Acquire", fields{"Lease name": name, "Holder": "alice", "Time to live": "600"})
+		p.waitForText(".details h2", name)
+		p.waitForText(".details .actions", "Release")
+	}
+	checkForeign := func(p *page, name string) {
+		t.Helper()
+		p.selectLease(name)
+		p.waitForText(".details .actions", "Revoke")
+		if actions := p.texts(".details .actions .btn"); slices.Contains(actions, "Renew") || slices.Contains(actions, "Release") {
+			t.Errorf("the actions on %s, which another tab has acquired, are %q", name, actions)
+		}
+	}
+	p := open(t, url)
+	acquire(p, "jobs/a")
+	p.do(chromedp.Reload())
+	p.selectLease("jobs/a")
+	p.clickIn(".details", "Renew")
+	p.waitForText(".activity", "alice renewed")
+	p.clickIn(".details", "Release")
+	p.waitForText(".details", "Nobody holds this lease")
+
+	// A duplicated tab starts with a copy of the session storage.
+	duplicate := open(t, url)
+	eval[bool](duplicate, "Object.assign(sessionStorage, %s), true", eval[map[string]string](p, "({ ...sessionStorage })"))
+	duplicate.do(chromedp.Reload())
+	// The node would refuse these acquires of jobs/a as retries if they reused an earlier request ID.
+	acquire(p, "jobs/a")
+	checkForeign(duplicate, "jobs/a")
+	p.clickIn(".details", "Release")
+	duplicate.waitForText(".details", "Nobody holds this lease")
+	acquire(duplicate, "jobs/a")
+	p.do(chromedp.Reload())
+	checkForeign(p, "jobs/a")
 }
 
 func TestLeases_QueueSurvivesANewLeaderAndARevoke(t *testing.T) {

@@ -5,6 +5,7 @@
 // may coincide with giving up. The lease then still counts as ours, because its request ID says so.
 
 import { sleep } from './api.mjs';
+import { storage } from './storage.mjs';
 
 /** @import { LeaseState } from '../model/leases.mjs' */
 /** @import { Api, Result } from './api.mjs' */
@@ -19,13 +20,24 @@ export const maxWaits = 2;
 
 export const longestWait = 600_000;
 const retryPeriod = 250;
+const storageName = 'leasehold-requests';
+
+/** @type {() => string[]} Returns the IDs of the acquires that this tab has sent, also before a reload. */
+const sentIDs = () => JSON.parse(storage('sessionStorage').getItem(storageName) ?? '[]');
+
+/**
+ * Returns a new request ID, and stores it first, because a reload may lose the response. A duplicated tab
+ * starts with a copy of the storage, so a stored prefix or counter would be shared by two tabs.
+ */
+function newRequestID() {
+  const id = `web-${crypto.getRandomValues(new BigUint64Array(1))[0].toString(36)}`;
+  storage('sessionStorage').setItem(storageName, JSON.stringify([...sentIDs(), id]));
+  return id;
+}
 
 export class LeaseClient {
   /** @type {Set<Wait>} */
   waits = new Set();
-
-  #idPrefix = `web-${crypto.getRandomValues(new BigUint64Array(1))[0].toString(36)}-`;
-  #requests = 0;
 
   /**
    * @param {Api} api
@@ -37,11 +49,11 @@ export class LeaseClient {
   }
 
   /**
-   * Reports whether a lease was acquired by this client.
+   * Reports whether a lease was acquired in this tab.
    * @param {LeaseState} lease
    */
   owns(lease) {
-    return lease.requestID.startsWith(this.#idPrefix);
+    return sentIDs().includes(lease.requestID);
   }
 
   /**
@@ -50,7 +62,7 @@ export class LeaseClient {
    * @returns {Promise<Result<Granted>>}
    */
   acquire(request, node) {
-    const body = { ...request, request_id: this.#idPrefix + ++this.#requests };
+    const body = { ...request, request_id: newRequestID() };
     return node ? this.api.request(node, '/v1/acquire', { body, timeout: 60_000 }) : this.api.requestLeader('/v1/acquire', { body });
   }
 
@@ -63,7 +75,7 @@ export class LeaseClient {
    */
   async acquireOrWait(request, patience, onQueued) {
     // The browser would log the server's timeout as an error, so the client disconnects at its own deadline.
-    const body = { ...request, request_id: this.#idPrefix + ++this.#requests, wait_ms: longestWait };
+    const body = { ...request, request_id: newRequestID(), wait_ms: longestWait };
     const stopped = new AbortController();
     const wait = { place: 0, stop: () => stopped.abort() };
     const timer = setTimeout(wait.stop, patience);
