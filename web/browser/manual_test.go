@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
 
@@ -99,6 +100,30 @@ func TestManualMode_IsControlledFromTheUI(t *testing.T) {
 	p.waitForStatus("Leader: ", "3 of 3 nodes up")
 	p.waitForNoText("header .status", "fault")
 	p.waitForText(".list", "alice")
+}
+
+// startStuckCluster returns a page whose leader, n1, can commit nothing, as after an abandoned scenario.
+func startStuckCluster(t *testing.T) *student {
+	c := newScriptCluster(t, 3, steady...)
+	c.run("start 3 --manual", "limit n1 1", "timeout n1")
+	s := newStudent(t, c, c.node("n2").url+"/#leases")
+	s.waitForStatus("Leader: n1", "limit on n1")
+	return s
+}
+
+func TestManualMode_OffersToRestoreUntilTheUserDrivesTheCluster(t *testing.T) {
+	s := startStuckCluster(t)
+	s.waitForText(".notices", "Restore the cluster")
+	s.click("Acquire")
+	s.submitDialog("Acquire", nil)
+	s.waitFor("document.querySelector('dialog [role=alert]').textContent")
+	s.do(chromedp.Reload())
+	s.waitForText(".notices", "Restore the cluster")
+
+	s.showView("Cluster")
+	s.act(s.c.node("n3"), "Isolate")
+	s.waitForStatus("n3 cut off")
+	s.waitForNoText(".notices", "Restore the cluster")
 }
 
 func TestModeSwitch_WithoutProcessControlShowsTheCommand(t *testing.T) {

@@ -17,6 +17,11 @@ const storageName = 'leasehold-transcript';
 /** Converts a time of the page into one that stays valid after a reload. */
 const absolute = (t = performance.now()) => performance.timeOrigin + t;
 
+/** @typedef {{text: string, isRequest?: boolean}} Entry It is an action, a client's request, or a gap. */
+
+/** @param {Entry | undefined} entry */
+const isCommand = (entry) => entry?.text.startsWith('# Incomplete') === false;
+
 export class Transcript {
   /** The number of requests of clients that wait for their response. */
   inFlight = 0;
@@ -24,7 +29,7 @@ export class Transcript {
   /** @type {(command: string) => void} Called for each action that the cluster has accepted. */
   onaction = () => {};
 
-  /** @type {{life: string, changedAt: number, entries: {text: string}[]}} */
+  /** @type {{life: string, changedAt: number, entries: Entry[]}} */
   #state = JSON.parse(storage('sessionStorage').getItem(storageName) ?? 'null') ?? { life: '', changedAt: 0, entries: [] };
 
   /**
@@ -39,7 +44,10 @@ export class Transcript {
   get lines() { return this.#state.entries.flatMap(({ text }) => (text ? text.split('\n') : [])); }
 
   /** Whether the user has acted since the list began, and since the last scenario. */
-  get isPlaying() { return this.#state.entries.at(-1)?.text.startsWith('# Incomplete') === false; }
+  get isPlaying() { return isCommand(this.#state.entries.at(-1)); }
+
+  /** Is like isPlaying, but ignores the requests of clients, which change neither a node's process nor its faults. */
+  get isDriving() { return isCommand(this.#state.entries.findLast(({ isRequest }) => !isRequest)); }
 
   clear() { this.#save({ entries: [] }); }
 
@@ -59,7 +67,7 @@ export class Transcript {
    * @param {string} cause
    */
   addGap(cause) {
-    if (this.isPlaying) this.#append(`# Incomplete: ${cause}.`);
+    if (this.isPlaying) this.#append({ text: `# Incomplete: ${cause}.` });
   }
 
   /**
@@ -69,12 +77,13 @@ export class Transcript {
    * @param {Promise<Result<T>>} response
    */
   async addAction(command, response) {
-    const entry = this.#add('');
+    const entry = this.#add({ text: '' });
     const result = await response;
     // Only the cluster command waits for the messages that it causes, which the next line must not overtake. A cut causes none.
     const needsPause = /^curl | fault (?!cut )/.test(command);
     if (result.ok) entry.text = needsPause ? `${command}\nsleep 1` : command;
     else if ([0, 502, 504].includes(result.status)) entry.text = '# Incomplete: an action got no response, and may have taken effect.';
+    else this.#save({ entries: this.#state.entries.filter((other) => other !== entry) });
     this.#save({ changedAt: absolute() });
     if (result.ok) this.onaction(command);
     return result;
@@ -99,7 +108,7 @@ export class Transcript {
    * @param {Promise<R>} response
    */
   async addCurl(command, response) {
-    const entry = this.#add(`${command} &`);
+    const entry = this.#add({ text: `${command} &`, isRequest: true });
     this.inFlight++;
     const result = await response;
     this.inFlight--;
@@ -134,21 +143,20 @@ export class Transcript {
       !faults.some(({ node, from }) => node === id && from > statusAt - status.uptime_ms));
   }
 
-  /** @param {string} text */
-  #add(text) {
-    if (!this.cluster().manual) return { text };
-    if (this.#state.entries.length === 0 && !this.#isNew()) this.#append('# Incomplete: the cluster was not new when this list began.');
-    return this.#append(text);
+  /** @param {Entry} entry */
+  #add(entry) {
+    if (!this.cluster().manual) return entry;
+    if (this.#state.entries.length === 0 && !this.#isNew()) this.#append({ text: '# Incomplete: the cluster was not new when this list began.' });
+    return this.#append(entry);
   }
 
-  /** @param {string} text */
-  #append(text) {
-    const entry = { text };
+  /** @param {Entry} entry */
+  #append(entry) {
     this.#save({ entries: [...this.#state.entries, entry], changedAt: absolute() });
     return entry;
   }
 
-  /** @param {{life?: string, changedAt?: number, entries?: {text: string}[]}} change */
+  /** @param {{life?: string, changedAt?: number, entries?: Entry[]}} change */
   #save(change) {
     storage('sessionStorage').setItem(storageName, JSON.stringify(Object.assign(this.#state, change)));
   }

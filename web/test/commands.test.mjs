@@ -95,6 +95,19 @@ test('actions are listed in the order of sending, and only if the cluster accept
   assert.deepEqual(reload().lines, ['first', 'second']);
 });
 
+test('only an action that the cluster may accept counts as driving it', async (t) => {
+  const { transcript, reload } = open(t);
+  await transcript.addAction('refused', Promise.resolve(failed(409, 'is_leader')));
+  assert.deepEqual([transcript.isPlaying, transcript.isDriving], [false, false]);
+  await transcript.addRequest('n1', 'acquire', {}, Promise.resolve(ok));
+  assert.deepEqual([reload().isPlaying, reload().isDriving], [true, false]);
+  await transcript.addAction('kill', Promise.resolve(ok));
+  await transcript.addRequest('n1', 'acquire', {}, Promise.resolve(ok));
+  assert.equal(reload().isDriving, true);
+  transcript.addGap('a scenario has acted on the cluster');
+  assert.equal(transcript.isDriving, false);
+});
+
 test('a request is listed when it is sent, and runs in the background unless the user has waited for it', async (t) => {
   const { transcript } = open(t);
   const line = 'curl -sS 127.0.0.1:8100/nodes/n1/v1/acquire -d \'{}\'';

@@ -148,7 +148,7 @@ export function notices(app) {
       `This page came from ${api.home}, which ${isHomeDown ? 'is down' : 'the scenario may kill'}. If a reload fails, open the web UI at `,
       mirrors.map(({ address }, i) => [i > 0 && ' or ', linkTo(address)]), '.',
     ],
-    cluster.manual && up.length > 0 && !run && !poller.restarting && !app.transcript.isPlaying && leftovers(app),
+    cluster.manual && up.length > 0 && !run && !poller.restarting && !app.transcript.isDriving && leftovers(app),
     run && route.view !== run.scenario.view &&
       [`The scenario “${run.scenario.name}” is still running. `, h('a', { href: formatRoute(run.scenario.view) }, 'Return to it'), '.'],
     diverged && `The nodes have different states at index ${diverged.applied_index}. This is a bug or a damaged disk.`,
