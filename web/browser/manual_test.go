@@ -3,6 +3,7 @@ package browser_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -109,6 +110,16 @@ func startStuckCluster(t *testing.T) *student {
 	s := newStudent(t, c, c.node("n2").url+"/#leases")
 	s.waitForStatus("Leader: n1", "limit on n1")
 	return s
+}
+
+func TestManualMode_AdvisesNoRetryThatALimitPrevents(t *testing.T) {
+	s := startStuckCluster(t)
+	s.click("Acquire")
+	s.submitDialog("Acquire", nil)
+	s.waitForText("dialog [role=alert]", "A limit keeps the entries of n1 from a majority")
+	if text := s.texts("dialog [role=alert]")[0]; strings.Contains(text, "retry") {
+		t.Errorf("the error %q advises a retry, which cannot succeed", text)
+	}
 }
 
 func TestManualMode_OffersToRestoreUntilTheUserDrivesTheCluster(t *testing.T) {

@@ -1,7 +1,8 @@
 // Sends requests to the nodes. The web UI talks to every member, directly or through a gateway, so it
 // keeps working when any node goes down.
 
-import { clusterAt, whyNoQuorum } from '../model/cluster.mjs';
+import { clusterAt, votersReached, whyNoQuorum } from '../model/cluster.mjs';
+import { failureText } from '../model/words.mjs';
 import { storage } from './storage.mjs';
 
 /** @import { Cluster } from '../model/cluster.mjs' */
@@ -79,6 +80,21 @@ function noLeaderAdvice(cluster) {
   if (why) return `No quorum: ${why}. First start, resume or reconnect a voter.`;
   const advice = cluster.manual ? 'In the Cluster view, click a node and choose “Time out now”.' : 'Try again when the header shows one.';
   return `The web UI knows no leader at the moment. ${advice}`;
+}
+
+/**
+ * Says what must change before a node can commit a request, or returns '' if no obstacle is known.
+ * @param {Cluster} cluster
+ * @param {string} id
+ */
+function obstacleAt(cluster, id) {
+  const { leader, majority, manual, limit } = cluster;
+  if (!leader || whyNoQuorum(cluster)) return noLeaderAdvice(cluster);
+  const reached = votersReached(cluster, id);
+  // In automatic mode, the majority elects another leader by itself.
+  if (reached.length < majority) return manual ? `${id} reaches no majority, so first start, resume or reconnect a voter.` : '';
+  const receivers = reached.filter((voter) => limit(id, voter.id) > leader.lastIndex);
+  return id === leader.id && receivers.length < majority ? `A limit keeps the entries of ${id} from a majority, so first lift that limit.` : '';
 }
 
 export class Api {
@@ -235,6 +251,24 @@ export class Api {
   }
 
   /**
+   * Is like request, but replaces a node's advice to retry if the web UI, which sees all nodes, knows of an obstacle.
+   * @template T
+   * @param {string} id
+   * @param {string} path
+   * @param {Options} [options]
+   * @returns {Promise<Result<T>>}
+   */
+  async requestWithAdvice(id, path, options) {
+    /** @type {Result<T>} */
+    const result = await this.request(id, path, options);
+    if (result.ok || result.status < 503) return result;
+    const { code, detail } = result.body;
+    const cause = detail.replace(/; [^;]*\bretry\b.*/, '');
+    const obstacle = cause !== detail && obstacleAt(clusterAt(this.history, performance.now()), id);
+    return obstacle ? failure(result.status, code, `${failureText({ code, detail: cause })} ${obstacle}`) : result;
+  }
+
+  /**
    * Sends a request to the leader. With the parameter via, a node that has lost its leadership
    * responds with 503 instead of a redirect, which a browser could not follow to another origin.
    * @template T
@@ -245,6 +279,6 @@ export class Api {
   async requestLeader(path, options) {
     const leader = this.leader();
     if (!leader) return failure(503, 'no_leader', noLeaderAdvice(clusterAt(this.history, performance.now())));
-    return this.request(leader, `${path}${path.includes('?') ? '&' : '?'}via=page`, options);
+    return this.requestWithAdvice(leader, `${path}${path.includes('?') ? '&' : '?'}via=page`, options);
   }
 }

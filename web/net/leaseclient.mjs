@@ -63,7 +63,7 @@ export class LeaseClient {
    */
   acquire(request, node) {
     const body = { ...request, request_id: newRequestID() };
-    return node ? this.api.request(node, '/v1/acquire', { body, timeout: 60_000 }) : this.api.requestLeader('/v1/acquire', { body });
+    return node ? this.api.requestWithAdvice(node, '/v1/acquire', { body, timeout: 60_000 }) : this.api.requestLeader('/v1/acquire', { body });
   }
 
   /**

@@ -138,6 +138,22 @@ test('a request without a leader advises waiting only if an election can succeed
   }
 });
 
+test('a node’s advice to retry is passed on only if no obstacle is known', async (t) => {
+  globalThis.location = new URL('http://n3:1/');
+  t.mock.method(performance, 'now', () => 2000);
+  const limit = (node, peers) => { node.faults = [{ id: 'f1', fault: 'entry_limit', index: 3, peers, duration_ms: 9000, remaining_ms: 8000 }]; };
+  const body = { code: 'no_leader', detail: 'why; nothing happened, so retry the request' };
+  for (const [scene, expected] of [
+    [(n1) => limit(n1, ['n2']) ?? [], /^why; nothing happened, so retry the request$/],
+    [(n1) => limit(n1) ?? [], /^The request failed: why\. A limit keeps the entries of n1 from a majority/],
+    [(n1, n2, n3) => [n2, n3], /^The request failed: why\. No quorum/],
+  ]) {
+    const api = new Api(stateOf(3, scene).history, () => 'n1', () => {});
+    t.mock.method(api, 'request', async () => ({ ok: false, status: 503, body }));
+    assert.match((await api.requestLeader('/v1/acquire')).body.detail, expected);
+  }
+});
+
 test('a client that has given up a lease which the log still grants has a false belief', () => {
   const event = (t, index, kind) => ({ t, index, term: 2, kind, name: 'jobs', holder: 'alice', token: 4, request_id: 'alice-1' });
   const holding = { t: 0, state: 'holding', frozen: false, token: 4, confirmedAt: 0, note: '' };
