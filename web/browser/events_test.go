@@ -42,6 +42,35 @@ func TestEvents_FilterAndPause(t *testing.T) {
 	p.waitForEvents("Released", "Granted", "Granted")
 }
 
+func TestEvents_EmptyListNamesItsReason(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	p := open(t, c.leader().url+"/#events")
+	p.waitForEvents("New leader")
+	p.click("Pause")
+	c.acquire("jobs/a", "alice")
+	p.fill("Filter by", "alice")
+	p.waitForText(".table-note", "The list is paused")
+	p.click("Resume")
+	p.waitForEvents("Granted")
+	p.click("Raft")
+	p.waitForText(".table-note", "The choice of kinds above hides 1 event.")
+	p.fill("Filter by", "bob")
+	p.waitForText(".table-note", "has searched the latest 2 events")
+}
+
+func TestEvents_ButtonOfALeaseOverridesAnEarlierPause(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	p := open(t, c.leader().url+"/#events")
+	p.waitForEvents("New leader")
+	p.click("Raft")
+	p.click("Pause")
+	c.acquire("jobs/a", "alice")
+	p.showView("Leases")
+	p.selectLease("jobs/a")
+	p.click("Show all events")
+	p.waitForEvents("Granted")
+}
+
 func TestEvents_StreamResumesOnAnotherNode(t *testing.T) {
 	c := startCluster(t, 3)
 	p := open(t, c.leader().url+"/#events&filter=acquired")

@@ -2,7 +2,7 @@
 
 import { describe, filterJournal, journal, plainText } from '../../model/journal.mjs';
 import { boundOf, milestones } from '../../model/milestones.mjs';
-import { clip } from '../../model/words.mjs';
+import { clip, count } from '../../model/words.mjs';
 import { button, searchField, segments, toggle, userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
 import { dash, shortName, timeOfDay } from '../leases/parts.mjs';
@@ -61,8 +61,11 @@ export class EventsView {
 
   get #text() { return this.app.route.params.filter ?? ''; }
 
-  draw() {
+  /** @param {number} frame */
+  draw(frame) {
     const { app } = this;
+    // A link to certain events must show them, whatever the user has paused or hidden on an earlier visit.
+    if (frame === 0 && this.#text) [this.#paused, this.#topic] = [false, 'all'];
     this.#table.rowHeight = app.layout.narrow ? 80 : 43;
     // New lines would push away the ones that the user has scrolled to.
     const scrolled = !this.#table.isAtTop;
@@ -72,9 +75,8 @@ export class EventsView {
     return h('section.card.table-card', { 'aria-label': 'Events' },
       this.#tools(),
       this.#table.draw({ 'aria-label': 'Events' }, titles, lines, (line) => this.#row(line)),
-      lines.length === 0 && h('div.table-note', null, this.#journal.lines.length > 0
-        ? [h('b', null, 'No event matches'), h('p', null, 'The web UI keeps only recent events.')]
-        : [h('b', null, 'No events yet'), h('p', null, 'Events appear here as the nodes commit them.')]),
+      lines.length === 0 && h('div.table-note', null,
+        h('b', null, this.#journal.lines.length > 0 ? 'No event matches' : 'No events yet'), h('p', null, this.#whyEmpty())),
       h('div.foot', null,
         h('span', null, 'Events with an index are committed and identical on every node. The others come from the traces of individual nodes.'),
         h('b.push', null, this.#status(scrolled))));
@@ -94,6 +96,15 @@ export class EventsView {
       this.#filtered = { source, key, lines: filterJournal(source, filter) };
     }
     return this.#filtered.lines;
+  }
+
+  #whyEmpty() {
+    const { lines } = this.#journal;
+    const hidden = filterJournal(lines, { text: this.#text, topic: 'all', renewals: true }).length;
+    if (hidden > 0) return `The choice of kinds above hides ${count(hidden, 'event')}.`;
+    if (this.#paused) return 'The list is paused. Select Resume to include newer events.';
+    if (!this.app.events.node) return 'The web UI is waiting for a node to send its events.';
+    return lines.length > 0 ? `The web UI has searched the latest ${count(lines.length, 'event')}.` : 'Events appear here as the nodes commit them.';
   }
 
   /** @param {boolean} scrolled */
