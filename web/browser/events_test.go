@@ -71,6 +71,18 @@ func TestEvents_ButtonOfALeaseOverridesAnEarlierPause(t *testing.T) {
 	p.waitForEvents("Granted")
 }
 
+func TestEvents_ButtonOfALeaseShowsOnlyThatLease(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	c.acquire("jobs/ab", "alice")
+	c.acquire("Jobs/A", "alice")
+	c.acquire("db", "jobs/a")
+	token := c.acquire("jobs/a", "alice")
+	p := open(t, c.leader().url+"/#leases")
+	p.selectLease("jobs/a")
+	p.click("Show all events")
+	p.waitFor(textsOf+".join() === %s", "#events .index", fmt.Sprint(token))
+}
+
 func TestEvents_StreamResumesOnAnotherNode(t *testing.T) {
 	c := startCluster(t, 3)
 	p := open(t, c.leader().url+"/#events&filter=acquired")

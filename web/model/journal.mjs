@@ -1,6 +1,7 @@
 // Merges the committed events with the milestones of the nodes, and puts both into words.
 
 import { host } from './host.mjs';
+import { leaseOfSlot } from './names.mjs';
 import { duration, list } from './words.mjs';
 
 /** @import { Received } from './events.mjs' */
@@ -69,18 +70,27 @@ function topicOf(line) {
 export const plainText = (parts) => parts.map((part) => (typeof part === 'string' ? part : Object.values(part)[0])).join('');
 
 /**
- * Keeps the lines that contain every word of the text. A gap may hide any event, so it matches all words.
+ * Returns the word of a filter that matches only the events of one lease. No name contains a quotation mark.
+ * @param {string} name
+ */
+export const leaseFilter = (name) => `"${name}"`;
+
+/**
+ * Keeps the lines that match every word of the text. A line matches the words that it contains, and the
+ * leaseFilter of its lease. A gap may hide any event, so it matches all words.
  * @param {Line[]} lines
  * @param {{text: string, topic: Topic, renewals: boolean}} filter
  */
 export function filterJournal(lines, { text, topic, renewals }) {
-  const words = text.toLowerCase().split(/\s+/).filter(Boolean);
+  const words = text.split(/\s+/).filter(Boolean);
   return lines.filter((line) => {
     if ((topic !== 'all' && topicOf(line) !== topic) || (!renewals && 'event' in line && line.event.kind === 'renewed')) return false;
     if (words.length === 0 || 'gap' in line) return true;
     const { title, parts } = describe(line);
     const content = `${title} ${plainText(parts)}`.toLowerCase();
-    return words.every((word) => content.includes(word));
+    const name = 'event' in line && line.event.name;
+    const exact = name ? [name, leaseOfSlot(name) || name].map(leaseFilter) : [];
+    return words.every((word) => (/^".+"$/.test(word) ? exact.includes(word) : content.includes(word.toLowerCase())));
   });
 }
 

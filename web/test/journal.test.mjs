@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventLimits, newDecoder, RecentEvents } from '../model/events.mjs';
-import { describe, filterJournal, journal, plainText } from '../model/journal.mjs';
+import { describe, filterJournal, journal, leaseFilter, plainText } from '../model/journal.mjs';
 import { event, granted } from './leasefixtures.mjs';
 
 const titles = (lines) => lines.map((line) => describe(line).title);
@@ -62,4 +62,10 @@ test('the filters combine', () => {
   assert.deepEqual(filtered({ text: ' JOBS/a  alice' }), ['Renewed', 'Granted']);
   assert.deepEqual(filtered({ topic: 'leases', renewals: false }), ['Granted']);
   assert.deepEqual([filtered({ topic: 'raft' }), filtered({ topic: 'faults' }), filtered({ topic: 'raft', text: 'n1' })], [['New leader'], ['Down'], []]);
+});
+
+test('the filter of a lease matches that lease and its slots, and no similar name', () => {
+  const lines = journal(['db', 'db~1', 'db~10', 'db2', 'DB', 'x/db'].map((name, i) => granted(4 + i, name)), [crash], [], 0);
+  const names = (name) => filterJournal(lines, { text: leaseFilter(name), topic: 'all', renewals: true }).map((line) => line.event.name);
+  assert.deepEqual(['db', 'db~1', 'DB', 'n1'].map(names), [['db~10', 'db~1', 'db'], ['db~1'], ['DB'], []]);
 });

@@ -1,6 +1,6 @@
 // The details of the selected lease: its timer, grant, queue and recent activity, and the actions on it.
 
-import { describe, plainText } from '../../model/journal.mjs';
+import { describe, leaseFilter, plainText } from '../../model/journal.mjs';
 import { readerSlots } from '../../model/leases.mjs';
 import { leaseOfSlot, nameOrder } from '../../model/names.mjs';
 import { formatRoute } from '../../model/route.mjs';
@@ -209,7 +209,7 @@ function actions(app, name, lease) {
   const own = lease && app.leaseClient.owns(lease);
   return h('div.row.actions', null,
     own && [holderButton(app, 'Renew', 'renew', lease), holderButton(app, 'Release', 'release', lease)],
-    h('a.btn', { href: formatRoute('events', { filter: name }) }, own ? 'Events' : 'Show all events'),
+    h('a.btn', { href: formatRoute('events', { filter: leaseFilter(name) }) }, own ? 'Events' : 'Show all events'),
     lease?.state === 'held' && button('Revoke…', () => askToRevoke(app, lease), { key: 'revoke', class: 'danger push' }),
     !lease && button('Acquire…', () => askToAcquire(app, () => {}, leaseOfSlot(name) || name), { key: 'acquire', class: 'push' }));
 }
