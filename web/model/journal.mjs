@@ -168,7 +168,11 @@ function describeMilestone(milestone) {
       const [one, many] = healing ? ['is still', 'are still'] : ['was', 'were'];
       return { title: 'Partition', parts: [{ name: list(cutOff) }, ` ${cutOff.length === 1 ? one : many} cut off from ${list(rest)}.`], bad: true };
     }
-    case 'rejoined': return { title: 'Healed', parts: ['The partition has ended.'] };
+    case 'rejoined': {
+      const links = milestone.stillCut.map((pair) => pair.join('–'));
+      if (links.length === 0) return { title: 'Healed', parts: ['The partition has ended.'] };
+      return { title: 'Partition', parts: [`The partition has healed in part, with ${list(links)} still cut.`], bad: true };
+    }
     case 'fault': case 'healed': {
       const { node, fault } = milestone.span;
       if (fault.fault === 'entry_limit') {

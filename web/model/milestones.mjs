@@ -1,11 +1,12 @@
 // Finds the turning points in the history: elections, snapshots, outages and faults. The timeline marks
 // them, and the Events view lists them.
 
-import { clusterAt } from './cluster.mjs';
+import { clusterAt, isCut } from './cluster.mjs';
 import { allNodes } from './history.mjs';
 import { isEndDated } from './outages.mjs';
 import { stepIndex, stepsBetween } from './steps.mjs';
 
+/** @import { Cluster } from './cluster.mjs' */
 /** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
 /** @import { Silence } from './outages.mjs' */
 /** @import { Boot } from './steps.mjs' */
@@ -32,12 +33,13 @@ import { stepIndex, stepsBetween } from './steps.mjs';
  *   | {kind: 'silent', t: number, node: string, state: Silence, commanded: boolean, wasLeader: boolean, bound?: Bound}
  *   | {kind: 'returned', t: number, node: string, state: Silence, restarted: boolean, bound?: Bound}
  *   | {kind: 'split', t: number, cutOff: string[], rest: string[], healing: boolean, bound?: Bound}
- *   | {kind: 'rejoined', t: number, bound?: Bound}
+ *   | {kind: 'rejoined', t: number, stillCut: string[][], bound?: Bound}
  *   | {kind: 'fault' | 'healed', t: number, span: FaultSpan, bound?: Bound}} Milestone
  *
  * A leader that steps down `alone` has not learned of a higher term: it has lost its majority.
  * A snapshot has a `sender` if the node has installed it instead of taking it.
  * A split is `healing` if it is what remains of a larger one.
+ * Sides have `rejoined` once any link connects them. The pairs of nodes in `stillCut` remain without a direct link.
  */
 
 /** @typedef {'after' | 'by'} Bound No report gives the time of the milestone. It happened after `t`, or by `t`. */
@@ -72,7 +74,7 @@ export function milestones(history, now) {
     } else if (milestone.kind === 'split') {
       cuts = new Map(milestone.cutOff.map((node) => [node, cuts.get(node) ?? milestone.t]));
     } else if (milestone.kind === 'rejoined') {
-      cuts.clear();
+      cuts = new Map([...cuts].filter(([node]) => milestone.stillCut.flat().includes(node)));
     } else if (milestone.kind === 'returned' && !milestone.restarted) {
       losses.delete(milestone.node); // A leader can survive a short pause.
     }
@@ -154,6 +156,14 @@ function ofOutages({ id: node, outages, boots }) {
 }
 
 /**
+ * Returns the pairs of nodes whose link is cut in at least one direction.
+ * @param {Cluster} cluster
+ */
+const cutLinks = ({ nodes, faults }) => nodes
+  .flatMap((node, i) => nodes.slice(i + 1).map((peer) => [node.id, peer.id]))
+  .filter(([a, b]) => isCut(faults, a, b) || isCut(faults, b, a));
+
+/**
  * Reports the cuts that divide the cluster as a split, and all other faults one by one.
  * @param {History} history
  * @returns {Milestone[]}
@@ -161,7 +171,7 @@ function ofOutages({ id: node, outages, boots }) {
 function ofFaults(history) {
   /** @type {Milestone[]} */
   const found = [];
-  const cutOffAt = (/** @type {number} */ t) => clusterAt(history, t).groups.map((group) => group.map(({ id }) => id));
+  const sidesOf = (/** @type {Cluster} */ { groups }) => groups.map((group) => group.map(({ id }) => id));
   const edges = history.faults
     .flatMap((span) => /** @type {const} */ ([
       { kind: 'fault', t: span.from, span, bound: undefined }, { kind: 'healed', t: span.to, span, bound: span.vague ? 'after' : undefined },
@@ -173,9 +183,12 @@ function ofFaults(history) {
     const end = cuts.findIndex((edge) => edge.kind !== kind || edge.t - t >= sameMoment);
     const together = end < 0 ? cuts : cuts.slice(0, end);
     cuts = cuts.slice(together.length);
-    const [before, after] = [cutOffAt(t - 0.01), cutOffAt(together[together.length - 1].t + 0.01)];
-    if (String(before.at(-1)) === String(after.at(-1))) found.push(...together);
-    else if (after.length === 1) found.push({ kind: 'rejoined', t, bound });
+    const cluster = clusterAt(history, together[together.length - 1].t + 0.01);
+    const [before, after, stillCut] = [sidesOf(clusterAt(history, t - 0.01)), sidesOf(cluster), cutLinks(cluster)];
+    const wasPartlyHealed = Boolean(found.findLast((milestone) => milestone.kind === 'rejoined')?.stillCut.length);
+    const endsPartition = wasPartlyHealed && stillCut.length === 0;
+    if (String(before.at(-1)) === String(after.at(-1)) && !endsPartition) found.push(...together);
+    else if (after.length === 1) found.push({ kind: 'rejoined', t, stillCut, bound });
     else found.push({ kind: 'split', t, cutOff: after.slice(0, -1).flat(), rest: after[after.length - 1], healing: kind === 'healed', bound });
   }
   return found;

@@ -115,6 +115,13 @@ test('the end of one of two cuts is not a new split', () => {
   assert.deepEqual(marksOf(pollAll(nodes, 1000), 'split').map(({ cutOff, healing }) => [cutOff.join(), healing]), [['n1,n2', false], ['n2', true]]);
 });
 
+test('a partition has not ended while one node connects its sides', () => {
+  const nodes = fakeNodes(4);
+  nodes[0].faults = [{ id: 'f1', fault: 'cut', peers: ['n3', 'n4'], duration_ms: 2000, remaining_ms: 1500 }];
+  nodes[1].faults = [{ id: 'f1', fault: 'cut', peers: ['n3', 'n4'], duration_ms: 4000, remaining_ms: 3500 }];
+  assert.deepEqual(marksOf(pollAll(nodes, 1000), 'rejoined').map(({ stillCut }) => stillCut), [[['n2', 'n3'], ['n2', 'n4']], []]);
+});
+
 test('a cut that expires between two polls keeps its duration', () => {
   const nodes = fakeNodes(3);
   nodes[0].faults = [{ id: 'f1', fault: 'cut', duration_ms: 10_000, remaining_ms: 9500 }];

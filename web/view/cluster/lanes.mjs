@@ -185,7 +185,7 @@ export function milestoneLabel(milestone) {
     }
     case 'returned': return { texts: [`${milestone.node} ${milestone.restarted ? 'restarts' : milestone.state === 'paused' ? 'resumes' : 'returns'}`] };
     case 'split': return milestone.healing ? { texts: ['Network heals in part'] } : { texts: ['Network splits'], bad: true, before: true };
-    case 'rejoined': return { texts: ['Network heals'] };
+    case 'rejoined': return { texts: [milestone.stillCut.length > 0 ? 'Network heals in part' : 'Network heals'] };
     case 'fault': case 'healed': {
       const { node, fault } = milestone.span;
       const name = `${node}: ${fault.fault === 'entry_limit' ? `limit ${fault.index}` : fault.fault}`;
