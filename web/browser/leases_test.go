@@ -118,6 +118,32 @@ func TestLeases_TabOwnsExactlyItsGrantsAfterAReload(t *testing.T) {
 	checkForeign(p, "jobs/a")
 }
 
+func TestLeases_RefusedDurationIsExplainedInSeconds(t *testing.T) {
+	c := startCluster(t, 1, append([]string{"--min-ttl", "1500ms", "--max-ttl", "1h"}, steady...)...)
+	p := open(t, c.leader().url+"/#leases")
+	p.expectStatus(400, "/v1/acquire")
+	p.waitForLeader(c)
+	for _, ttl := range []string{"0.001", "3601", "1e30"} {
+		p.click("Acquire")
+		p.submitDialog("Acquire", fields{"Time to live": ttl})
+		p.waitForText("dialog [role=alert]", "The TTL must be from 1.5 to 3600 seconds.")
+		p.click("Cancel")
+		p.waitFor("!document.querySelector('dialog')")
+	}
+
+	// The browser checks the other durations. Less than a millisecond must not be sent as no duration.
+	p.click("Acquire")
+	p.click("More options")
+	for _, field := range []struct{ label, value string }{
+		{"Lock delay", "61"}, {"Lock delay", "0.0001"}, {"If it is held", "601"}, {"If it is held", "0.0001"},
+	} {
+		p.fill(field.label, field.value)
+		if eval[bool](p, "document.activeElement.validity.valid") {
+			t.Errorf("the field %q accepts %s seconds", field.label, field.value)
+		}
+	}
+}
+
 func TestLeases_QueueSurvivesANewLeaderAndARevoke(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	c.acquire("db/primary", "alice")

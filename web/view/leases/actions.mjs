@@ -16,12 +16,27 @@ import { inSentence } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { LeaseState } from '../../model/leases.mjs' */
+/** @import { Problem } from '../../model/wire.mjs' */
 /** @import { Granted } from '../../net/leaseclient.mjs' */
 
 /** @typedef {(lease: {name: string, token: number}) => void} OnAcquired It is also called for a request that was queued. */
 
 /** @param {string | undefined} seconds */
 const toMillis = (seconds) => Math.round(Number(seconds ?? 0) * 1000);
+
+/** @type {Record<string, string | undefined>} The API takes these fields in milliseconds, and the forms take them in seconds. */
+const durationNames = { ttl_ms: 'The TTL', wait_ms: 'The time to wait', lock_delay_ms: 'The lock delay' };
+
+/**
+ * Puts a refused acquire in the terms of the form. Only the nodes know the bounds of the TTL.
+ * @param {Problem} problem
+ */
+function refusalText({ code, detail, field = '' }) {
+  const bounds = /from (\d+) to (\d+)/.exec(detail)?.slice(1).map((ms) => Number(ms) / 1000);
+  if (durationNames[field]) return `${durationNames[field]} ${bounds ? `must be from ${bounds.join(' to ')} seconds` : 'is out of range'}.`;
+  // The dialog has its own field for wait_ms, and cannot repeat a request ID.
+  return failureText({ code, detail: detail.replace(/ with wait_ms .*|; retry to learn .*/, '') });
+}
 
 /**
  * The fields that every acquire needs.
@@ -31,7 +46,7 @@ const toMillis = (seconds) => Math.round(Number(seconds ?? 0) * 1000);
 export const acquireFields = (name, holder) => [
   formField('Lease name', { name: 'name', value: name, required: true, maxlength: 255 }),
   formField('Holder', { name: 'holder', value: holder, required: true, maxlength: 255 }),
-  formField('Time to live (TTL)', { name: 'ttl', type: 'number', value: '60', required: true, min: 0.001, step: 'any' }, 'seconds'),
+  formField('Time to live (TTL)', { name: 'ttl', type: 'number', value: '60', required: true, min: 0.001, step: 0.001 }, 'seconds'),
 ];
 
 /**
@@ -74,9 +89,7 @@ export async function acquire(app, fields, onAcquired) {
         app.redraw();
         return resolve();
       }
-      // The dialog has its own field for wait_ms, and cannot repeat a request ID.
-      if (result) result.body.detail = result.body.detail.replace(/ with wait_ms .*|; retry to learn .*/, '');
-      const message = result ? failureText(result.body) : `${inSentence(holder)} stopped waiting for ${inSentence(name)}.`;
+      const message = result ? refusalText(result.body) : `${inSentence(holder)} stopped waiting for ${inSentence(name)}.`;
       if (queued) app.notify(message, { bad: Boolean(result) });
       return resolve(message);
     });
@@ -104,7 +117,7 @@ export function askToAcquire(app, onAcquired, name) {
   const { table } = app.leases;
   const busy = new Set([...table.leases.values()].flatMap((lease) => [lease.holder, ...lease.queue.map(({ holder }) => holder)]));
   const isTaken = Boolean(name && table.find(name));
-  const seconds = { type: 'number', min: 0, step: 'any' };
+  const seconds = { type: 'number', min: 0, step: 0.001 };
   return showDialog({
     title: 'Acquire a lease',
     body: [
