@@ -144,6 +144,26 @@ func TestLeases_RefusedDurationIsExplainedInSeconds(t *testing.T) {
 	}
 }
 
+func TestLeases_ValuesAreLabeledOnAPhone(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	token := c.acquire("jobs/nightly", "alice")
+	c.acquire("tenants/example-corporation/db/primary", "worker-17.eu-west.example.com")
+	p := open(t, c.leader().url+"/#leases")
+	p.waitForText(leaseRows, "of 600 s")
+	p.resize(390, 720)
+	p.saveThemes("leases-phone")
+	for _, want := range []string{"Holder alice", fmt.Sprint("Token ", token), "Expires in ", "Queue –"} {
+		p.waitForText(`[id="lease:jobs/nightly"] [role=gridcell]`, want)
+	}
+	for _, width := range []int64{320, 390} {
+		p.resize(width, 720)
+		p.checkWidth("the leases on a phone")
+		p.waitFor(`[...document.querySelectorAll('.table-row')].every((e) => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight)`)
+	}
+	p.selectLease("jobs/nightly")
+	p.checkAccessibility("a selected lease on a phone")
+}
+
 func TestLeases_QueueSurvivesANewLeaderAndARevoke(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	c.acquire("db/primary", "alice")

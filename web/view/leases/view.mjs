@@ -24,6 +24,9 @@ const columns = [
   ['queue', 'Queue', 'right'], ['age', 'Held for', 'right wide'], ['renewals', 'Renewals', 'right wide'],
 ];
 
+/** On a phone, a row takes several lines, so a value is not under its title and repeats it as a label. */
+const labels = Object.fromEntries(columns.map(([column, title]) => [column, h('span.narrow.label', null, `${title} `)]));
+
 // Sorting thousands of leases in every frame would be wasteful, and the rows would not hold still.
 const sortPeriod = 500;
 const smallTable = 200;
@@ -69,7 +72,7 @@ export class LeasesView {
     const listing = this.#list(clock);
     const { rows } = listing;
 
-    this.#grid.rowHeight = app.layout.narrow ? 60 : 40;
+    this.#grid.rowHeight = app.layout.narrow ? 84 : 40;
     const position = rows.findIndex(({ name }) => name === this.#selected);
     if (this.#seeking && position >= 0) {
       this.#seeking = false;
@@ -199,10 +202,10 @@ export class LeasesView {
       props: { key: name, id: rowID(name), class: on && 'on', 'aria-selected': on, onclick },
       cells: [
         h('span.name', { role, title: name }, h('span.dim.clip', null, name.slice(0, split)), h('b.clip', null, name.slice(split))),
-        h('span.clip.holder', { role, title: lease.holder }, holderOf(lease)),
-        h('span.right.num', { role }, held ? lease.token : dash),
-        h('span.row.expiry', { role }, shared ? h('span.dim', null, `${count(shared.slots.size, 'slot')} in use`) : expiry(lease, clock)),
-        h('span.right.waiting', { role }, lease.waiters > 0 ? h('span.chip', null, `${number(lease.waiters)} waiting`) : dash),
+        h('span.clip.holder', { role, title: lease.holder }, labels.holder, holderOf(lease)),
+        h('span.right.num', { role }, labels.token, held ? lease.token : dash),
+        h('span.row.expiry', { role }, labels.expiry, shared ? h('span.dim', null, `${count(shared.slots.size, 'slot')} in use`) : expiry(lease, clock)),
+        h('span.right.waiting', { role }, labels.queue, lease.waiters > 0 ? h('span.chip', null, `${number(lease.waiters)} waiting`) : dash),
         h('span.right.num.wide', { role }, held ? age(lease.grantedAt) : dash),
         h('span.right.num.dim.wide', { role }, held ? number(lease.renewals) : dash),
       ],
