@@ -84,9 +84,10 @@ endif
 # variables are allowed, because they may be meant for the environment, or come from a calling Makefile.
 UNKNOWN := $(filter-out $(TARGETS) $(NUMBER) timed-%,$(MAKECMDGOALS)) $(filter help,$(MAKECMDGOALS))
 ifeq ($(filter-out stop wipe,$(MAKECMDGOALS)),)
-# MAKEOVERRIDES is only the fallback, because it also contains the variables of a calling Makefile.
-OWN_COMMAND_LINE := $(shell { tr '\0' ' ' </proc/$$PPID/cmdline || ps -ww -o args= -p $$PPID; } 2>/dev/null)
-UNKNOWN += $(filter N=% NODE=% ARGS=% %=n1 %=n2 %=n3 %=n4 %=n5,$(or $(OWN_COMMAND_LINE),$(MAKEOVERRIDES)))
+# MAKEOVERRIDES includes the N and ARGS of a calling Makefile. A sub-make therefore looks for those two on its
+# own command line, which belongs to the parent of the shell.
+OWN_WORDS := $(if $(filter-out 0,$(MAKELEVEL)),$(shell { tr '\0' ' ' </proc/$$PPID/cmdline || ps -ww -o args= -p $$PPID; } 2>/dev/null))
+UNKNOWN += $(filter N=% ARGS=%,$(or $(OWN_WORDS),$(MAKEOVERRIDES))) $(filter NODE=% %=n1 %=n2 %=n3 %=n4 %=n5,$(MAKEOVERRIDES))
 endif
 ifneq ($(and $(filter wipe,$(MAKECMDGOALS)),$(strip $(UNKNOWN))),)
 $(error nothing was deleted, because wipe always deletes all nodes and does not understand "$(strip $(UNKNOWN))")

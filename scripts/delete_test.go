@@ -36,5 +36,6 @@ func TestMakeWipe_IgnoresTheVariablesOfACallingMakefile(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.make(t, "-f", course, "one", "N=3").expect(t, 2, "nothing was deleted", `"N=2"`)
+	c.make(t, "-f", course, "all", "NODE=n2").expect(t, 2, "nothing was deleted", "NODE=n2")
 	c.make(t, "-f", course, "all", "N=3", "ARGS=--yes --json").expect(t, 0, "deleted the cluster")
 }
