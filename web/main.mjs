@@ -31,6 +31,7 @@ const minZoom = 0.62;
 const headerHeight = 56;
 // A frame is requested this many milliseconds before it is due, because the browser waits for the display.
 const frameLead = 10;
+const repeatPeriod = 500;
 
 export const app = new App();
 const root = /** @type {HTMLElement} */ (document.getElementById('app'));
@@ -128,14 +129,20 @@ function onKey(event) {
   }
 }
 
+/** The time of the last click that has counted. */
+let clickedAt = 0;
+
 /**
  * Makes a double click count as one click. The first click may have put another button under the pointer, or given
- * the same button a new meaning. Only a control with the attribute data-repeats is meant to be clicked rapidly.
+ * the same button a new meaning. Of a longer series, one click counts in each repeatPeriod. A control with the
+ * attribute data-repeats receives every click.
  * @param {MouseEvent} event
  */
 function ignoreRepeatedClick(event) {
   const target = /** @type {Element} */ (event.target);
-  if (event.detail < 2 || target.closest('[data-repeats]')) return;
+  const isRepeated = event.detail === 2 || (event.detail > 2 && event.timeStamp - clickedAt < repeatPeriod);
+  if (!isRepeated && event.type === 'click') clickedAt = event.timeStamp;
+  if (!isRepeated || target.closest('[data-repeats]')) return;
   // Pressing a button would take the focus from where the first click has put it. Elsewhere, it selects a word.
   if (event.type === 'mousedown' && !target.closest('button, .backdrop')) return;
   event.preventDefault();

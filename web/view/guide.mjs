@@ -111,8 +111,7 @@ function currentStep(run) {
     h('div.step', null,
       h('div.step-text', { role: 'status' }, h('h2', null, run.title), h('p', null, run.text)),
       choices.length > 0 && h('div.row.options', { key: run.title, role: 'group', 'aria-label': 'Choices', tabindex: -1 },
-        // The second click of a double click on Next must not answer the next question.
-        choices.map((choice, i) => h('button.btn', { type: 'button', onclick: (/** @type {MouseEvent} */ event) => event.detail < 2 && run.next(i) }, choice))),
+        choices.map((choice, i) => h('button.btn', { type: 'button', onclick: () => run.next(i) }, choice))),
       choices.length === 0 && h('div.row.proceed', null,
         // The button stays while the scenario works, so that it keeps the focus.
         h('button.btn.main', { type: 'button', 'aria-disabled': !run.action, onclick: () => run.next() }, run.action || 'Working…', run.action && icon('go')),

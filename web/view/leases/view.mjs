@@ -179,7 +179,7 @@ export class LeasesView {
       const active = column === this.#query.column;
       const { descending } = this.#query;
       return h('span', { role: 'columnheader', class: classes, 'aria-sort': active ? (descending ? 'descending' : 'ascending') : null },
-        h('button', { type: 'button', onclick: () => this.#change({ column, descending: active && !descending }) },
+        h('button', { type: 'button', 'data-repeats': true, onclick: () => this.#change({ column, descending: active && !descending }) },
           title, active && h('span', { 'aria-hidden': true }, descending ? ' ↓' : ' ↑')));
     });
   }
