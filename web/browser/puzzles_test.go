@@ -34,6 +34,7 @@ var commandLines = []struct {
 	{"bin/leasehold fault --json list", nothing, `"faults":[]`},
 	{"bin/leasehold fault cut --server 127.0.0.1:8001", nothing, "--for"},
 	{"bin/leasehold fault cut --for 1h --server 127.0.0.1:8001 -h", nothing, "USAGE"},
+	{"bin/leasehold fault cut --for 1h --server 127.0.0.1:8001 --timeout 5", nothing, "must be a duration"},
 	{"bin/leasehold --json get jobs/a", nothing, "--json goes after the command"},
 	{"bin/leasehold --server 127.0.0.1:8001 fault cut --for 1h", nothing, "--server goes after the command"},
 	{"scripts/cluster.sh kill n1 --help", nothing, "partition"},
@@ -85,6 +86,10 @@ func TestCommandLines_AreRecordedByThePlayground(t *testing.T) {
 			t.Errorf("%s\nwas recorded as %q, want %q", tt.line, got, want)
 		}
 	}
+	p.enter("sleep 0.2")
+	p.waitForText(".transcript code:last-child", "sleep 0.2")
+	p.enter("pause n1; "+cutN1+" --timeout 1s; resume n1", "outcome_unknown")
+	p.waitForText(".transcript", "# Incomplete: an action got no response")
 	p.enter("leasehold fault --delay 1ms delay --for 1h --server 127.0.0.1:8001")
 	p.waitForText(".transcript", "cannot replay a leasehold command")
 }

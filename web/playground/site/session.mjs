@@ -162,7 +162,7 @@ export class Session {
     else if (/^kill [-%\d]/.test(line)) this.#kill(args);
     else if (/^make (status|(build )?wipe)$/.test(line)) await invocation.cluster(args.slice(-1));
     else if (/^make cluster( NODES=5)?$/.test(line)) await invocation.cluster(['start']);
-    else if (/^sleep \d{1,4}(\.\d+)?$/.test(line)) await sleep(1000 * Number(args[0]), job.signal);
+    else if (/^sleep \d{1,4}(\.\d+)?$/.test(line)) await invocation.sleep(Number(args[0]));
     else if (program === 'echo') job.print(`${args.join(' ')}\n`);
     else if (line === 'help') job.print(help);
     else if (line === 'clear') this.screen.clear();

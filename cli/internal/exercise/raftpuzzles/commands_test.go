@@ -54,7 +54,7 @@ func TestReadCommands_AcceptsCommandsAsTheyArePrinted(t *testing.T) {
 		"leasehold fault heal": "cluster heal",
 		"leasehold fault -index=04 entry-limit --for 1h --ca x --peers n2 --peers n3 --server a:8001":      "n1 fault entry-limit --peers n2 --peers n3 --index 04",
 		"leasehold fault --server a:8001,a:8002 heal --server a:8003":                                      "n1,n2,n3 fault heal",
-		"leasehold fault; leasehold fault --json list; leasehold fault cut -h":                             "",
+		"leasehold fault --json; leasehold fault --json list; leasehold fault cut -h":                      "",
 		`curl -sS localhost:8100/nodes/n2/v1/acquire -d '{"holder":"#'\''$"}' &`:                           `n2 {POST /v1/acquire {"holder":"#'$"} false 0}`,
 		"curl -sSL --noproxy '*' http://127.0.0.1:8001/v1/release \\\n  -d {}":                             "n1 {POST /v1/release {} true 0}",
 		"curl -sLm1.5 -XPOST 127.0.0.1:8100/v1/acquire -d'{\n\"a\":1\n}' 2>&1 | jq .code":                  `leader {POST /v1/acquire {"a":1} true 1500000000}`,
@@ -119,8 +119,10 @@ func TestReadCommands_NamesTheLineAndTheCause(t *testing.T) {
 		"leasehold fault --schedule x":            "only cut, entry_limit and heal",
 		"leasehold fault cut --for 1h":            "select it with --server",
 		"leasehold fault cut --server a:8001":     "needs the flag --for",
-		"leasehold fault cut --for 5":             "not a duration",
-		"leasehold fault cut --nosuch":            "not defined: -nosuch",
+		"leasehold fault cut --for 5":             "from 1ms to 24h",
+		"leasehold fault heal --for 1h":           "no flag --for",
+		"leasehold fault cut --peers n2\x00":      "null character",
+		"leasehold fault cut --nosuch":            "not defined: --nosuch",
 		"leasehold fault heal -- --ca=x":          "unexpected argument",
 		"leasehold fault cut --peers n2,clients":  "a cut from the clients",
 		"leasehold --json get a":                  "goes after the command",
@@ -175,6 +177,13 @@ func TestParseSolution_SeparatesTheAnswerFromTheCommands(t *testing.T) {
 		if s, err := parseSolution(text); s.answer != want || len(s.commands) != 1 || err != nil {
 			t.Errorf("%s\ngot %+v, want one command and the answer %q", text, s, want)
 		}
+	}
+}
+
+func TestParseSolution_KeepsAnAnswerThatBeginsLikeACommand(t *testing.T) {
+	const answer = "leasehold fault cut isolates the old leader."
+	if s, err := parseSolution("heal\n" + answer); s.answer != answer || err != nil {
+		t.Errorf("got the answer %q and the error %v, want %q", s.answer, err, answer)
 	}
 }
 

@@ -14,39 +14,44 @@ import (
 
 var faultID = regexp.MustCompile(`^f\d+$`)
 
-// parseFault accepts only the faults whose effect depends neither on chance nor on the speed of messages. It does
-// not check the values of the flags, because the replay passes them to the real command.
+// parseFault accepts only the faults whose effect depends neither on chance nor on the speed of messages. The
+// replay passes the flags to the real command, which checks their values. It omits the flags that select the
+// student's own cluster and its credentials.
 func parseFault(args []string) ([]command, error) {
 	words, values, err := splitFaultFlags(args)
-	if errors.Is(err, flag.ErrHelp) || len(args) == 0 || len(words) > 0 && words[0] == "list" {
+	kind := ""
+	if len(words) > 0 {
+		kind = strings.ReplaceAll(words[0], "-", "_")
+	}
+	switch {
+	case errors.Is(err, flag.ErrHelp), kind == "list", kind == "help", kind == "" && err == nil:
 		return nil, nil
-	}
-	if len(words) == 0 || !slices.Contains([]string{"cut", "entry_limit", "entry-limit", "heal"}, words[0]) {
+	case kind != "cut" && kind != "entry_limit" && kind != "heal":
 		return nil, errors.New(`of "leasehold fault", the check can replay only cut, entry_limit and heal`)
-	}
-	if err != nil {
-		return typo("%s", err.Error())
-	}
-	if slices.Contains(listed(values["peers"]), faults.Clients) {
+	case slices.Contains(listed(values["peers"]), faults.Clients):
 		return nil, errors.New("the check cannot replay a cut from the clients, because it could not observe that node")
-	}
-	if len(words) > 1 && (words[0] != "heal" || !faultID.MatchString(strings.Join(words[1:], " "))) {
-		return typo("unexpected argument %q", words[len(words)-1])
+	case err != nil:
+		return typo("%s", strings.Replace(err.Error(), ": -", ": --", 1))
+	case len(words) > 1 && (kind != "heal" || !faultID.MatchString(strings.Join(words[1:], " "))):
+		return typo("unexpected argument %q", strings.Join(words[1:], " "))
+	case strings.Contains(strings.Join(args, ""), "\x00"):
+		return typo("a flag of fault %s contains a null character", kind)
+	case kind == "heal" && len(values["for"]) > 0:
+		return typo("fault %s has no flag --for", kind)
+	case kind != "heal" && len(values["for"]) == 0:
+		return typo("fault %s needs the flag --for, as in --for 1h", kind)
 	}
 
 	c := command{args: append([]string{"fault"}, words...)}
-	for _, name := range []string{"peers", "index", "direction"} {
+	for _, value := range values["for"] { // the replay may lengthen the fault, so the real command does not see this value
+		if c.lasts, err = time.ParseDuration(value); err != nil || c.lasts < time.Millisecond || c.lasts > faults.DurationLimit {
+			return typo("--for must be a duration from 1ms to 24h, not %q", value)
+		}
+	}
+	for _, name := range []string{"peers", "index", "direction", "timeout"} {
 		for _, value := range values[name] {
 			c.args = append(c.args, "--"+name, value)
 		}
-	}
-	for _, value := range values["for"] {
-		if c.lasts, err = time.ParseDuration(value); err != nil || c.lasts <= 0 || c.lasts > faults.DurationLimit {
-			return typo("%q is not a duration such as 10s or 24h", value)
-		}
-	}
-	if c.lasts == 0 && !c.is("heal") {
-		return typo("fault %s needs the flag --for, as in --for 1h", words[0])
 	}
 	for _, server := range listed(values["server"]) {
 		node, _, err := parseAddress(server)
@@ -56,7 +61,7 @@ func parseFault(args []string) ([]command, error) {
 		c.nodes = append(c.nodes, node)
 	}
 	namesAllNodes := len(c.nodes) == 0 || slices.Contains(c.nodes, "leader")
-	if namesAllNodes && slices.Equal(c.args, []string{"fault", "heal"}) {
+	if namesAllNodes && slices.Equal(words, []string{"heal"}) {
 		return []command{{args: []string{"cluster", "heal"}}}, nil
 	}
 	if len(c.nodes) == 0 {

@@ -83,7 +83,7 @@ func parseSolution(text string) (s solution, _ error) {
 		case runsProgram.MatchString(line) && len(s.commands) > 0 && s.commands[0].line > question:
 		case number > question:
 			answer, commands, err = append(answer, prose), nil, nil
-		case question == len(lines) && (err != nil || prose != line):
+		case question == len(lines) && (err != nil || len(commands) > 0 || prose != line): // a typo may be prose too
 			answer = append(answer, prose)
 		}
 		followsCommand = isCommand
