@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
 
@@ -216,7 +217,7 @@ func TestPlayground_RepeatedCommandsNeverBlockTheTour(t *testing.T) {
 func (p *page) typeBlocks(step string) {
 	p.t.Helper()
 	for _, block := range commandsAndOutput.FindAllStringSubmatch(step, -1) {
-		for line := range strings.Lines(strings.ReplaceAll(block[1], "bin/", "")) {
+		for line := range strings.Lines(strings.NewReplacer("bin/", "", `--token "$BOB" report`, "report --token=$BOB").Replace(block[1])) {
 			p.enter(strings.TrimSpace(line))
 		}
 		p.waitForText("#tour article", collapseSpaces(block[2]))
@@ -297,7 +298,7 @@ func TestPlayground_TourAdvisesNoRetryThatMustFail(t *testing.T) {
 	p.clickIn("#tour", "Run")
 	p.waitForText("#terminal .output", `"held"`)
 	p.waitForText("#tour .commands", "Read on anyway")
-	match(t, `^This step needs alice to hold jobs/nightly, but log entry \d+ granted it to carol. To see its result, click “Start over”.$`, p.texts("#tour .warning")[0])
+	match(t, `^This step needs alice to hold jobs/nightly, but it was granted to carol in log entry \d+. To see its result, click “Start over”.$`, p.texts("#tour .warning")[0])
 }
 
 func TestPlayground_TourTakesADoubleClickForOneClick(t *testing.T) {
@@ -306,6 +307,14 @@ func TestPlayground_TourTakesADoubleClickForOneClick(t *testing.T) {
 	if got := p.texts("#tour .subtitle")[0]; !strings.HasPrefix(got, "Step 2 of") {
 		t.Errorf("after a double click on Next, the tour shows %q, want step 2", got)
 	}
+	eventually(t, func() error { // The browser keeps counting while a student clicks through the steps.
+		point := eval[[]float64](p, "clickedAt")
+		p.do(chromedp.MouseClickXY(point[0], point[1], chromedp.ClickCount(3)))
+		if strings.HasPrefix(p.texts("#tour .subtitle")[0], "Step 2 of") {
+			return errors.New("further clicks on Next have no effect")
+		}
+		return nil
+	})
 }
 
 // visibleHeight is a JavaScript function that returns how many pixels of an element's height the user can see.
@@ -335,4 +344,22 @@ func TestPlayground_TourCanBeReadOnAPhone(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPlayground_TourNamesAMissingPartition(t *testing.T) {
+	p := openTour(t, "Split the network")
+	p.click("Skip the question")
+	p.runBlock()
+	p.runBlock()
+	p.enter("heal")
+	p.waitForText("#tour .warning", "This step needs a partition, but no node is cut off from the others. To see its result, click “Start over”.")
+}
+
+func TestPlayground_TourWaitsForAnEarlierStep(t *testing.T) {
+	p := openTourWithAlice(t)
+	p.runInstead("sleep 9999")
+	p.clickIn("#tour", "Next")
+	p.waitForText("#tour .warning", "The commands of step 4 are still running.")
+	p.clickIn("#terminal", "Stop")
+	p.waitForText("#tour .warning", "Complete step 4 first")
 }

@@ -1,8 +1,9 @@
-// Says what the steps of docs/tour.md expect of the log, and what the log really contains.
+// Compares the log with what the steps of docs/tour.md expect.
 
-/** @import { RecentEvents } from '../../model/events.mjs' */
+/** @import { App } from '../../app.mjs' */
+/** @import { Received } from '../../model/events.mjs' */
 
-/** @typedef {{log: RecentEvents, variables: Map<string, string>}} Facts The variables are those of the terminal. */
+/** @typedef {{app: App, log: App['events']['recent'], variables: Map<string, string>}} Facts The variables are those of the terminal. */
 
 /**
  * What one block of commands expects.
@@ -11,16 +12,18 @@
  * @property {string[]} [holders] Who may hold the lease, before and after the block, for the text to be true.
  *   The last name is the holder after the block.
  * @property {(facts: Facts) => boolean} [isDone] Recognizes the block's effect, however the student has caused it.
+ * @property {(facts: Facts) => string} [obstacle] Names any other fact that makes the block's result impossible.
  * @property {(facts: Facts) => string} [explain] Adds to the answer of the step's question.
  */
 
 const [nightly, weekly] = ['jobs/nightly', 'jobs/weekly'];
 const nobody = '';
+const hour = 3_600_000;
 
-/** The events that end a grant, with their causes. */
-const endings = new Map([['expired', 'an expiry'], ['released', 'a release'], ['revoked', 'a revoke'], ['reclaimed', 'a reclaim']]);
+/** The events that end a grant, with their verbs. */
+const endings = new Map([['expired', 'expired'], ['released', 'was released'], ['revoked', 'was revoked'], ['reclaimed', 'was reclaimed']]);
 
-/** @type {(facts: Facts, lease: string) => import('../../model/events.mjs').Received | undefined} */
+/** @type {(facts: Facts, lease: string) => Received | undefined} */
 const latestChange = ({ log }, lease) => log.about(lease).findLast(({ kind }) => kind === 'granted' || endings.has(kind));
 
 /** @type {(facts: Facts, lease: string, holder: string) => number | undefined} Is undefined unless the holder has the lease. */
@@ -29,14 +32,32 @@ function tokenOf(facts, lease, holder) {
   return change?.kind === 'granted' && change.holder === holder ? change.token : undefined;
 }
 
-/** @type {(lease: string, holder: string) => (facts: Facts) => boolean} */
-const holds = (lease, holder) => (facts) => tokenOf(facts, lease, holder) !== undefined;
+/** @type {(lease: string, holder: string) => (facts: Facts) => boolean} A shorter TTL could end during the tour. */
+const holds = (lease, holder) => (facts) => tokenOf(facts, lease, holder) !== undefined && Number(facts.app.leases.table.find(lease)?.ttl) >= hour;
 
 /** @type {(variable: string, holder: string) => (facts: Facts) => boolean} */
 const hasToken = (variable, holder) => (facts) => Number(facts.variables.get(variable)) === tokenOf(facts, nightly, holder);
 
 /** @type {(facts: Facts) => boolean} */
 const bobWasRefused = ({ log }) => log.about(nightly).some(({ holder, cause }) => holder === 'bob' && cause === 'held');
+
+/** @type {(facts: Facts) => Received | undefined} */
+const firstReport = ({ log }) => log.all().find(({ kind, register, token }) => kind === 'written' && register === 'report' && token);
+
+/** @type {(facts: Facts) => boolean} */
+function aliceWroteFirst(facts) {
+  const write = firstReport(facts);
+  return write?.token === Number(facts.variables.get('ALICE')) && write.index > Number(tokenOf(facts, nightly, 'bob'));
+}
+
+/** @type {(facts: Facts) => string} */
+function earlierWrite(facts) {
+  const write = firstReport(facts);
+  return write && !aliceWroteFirst(facts) ? `This step needs a new register, but report was written with token ${write.token} in log entry ${write.index}.` : '';
+}
+
+/** @type {(facts: Facts) => string} */
+const missingPartition = ({ app }) => (app.current().groups.length > 1 ? '' : 'This step needs a partition, but no node is cut off from the others.');
 
 /** @type {(facts: Facts) => string} */
 function explainBobsToken({ log, variables }) {
@@ -45,7 +66,7 @@ function explainBobsToken({ log, variables }) {
   const ending = entry.find(({ kind }) => endings.has(kind));
   if (!entry.some(({ kind, holder }) => kind === 'granted' && holder === 'bob')) return '';
   if (!ending) return `Entry ${index} gave bob the lease, which was already free.`;
-  if (ending.kind !== 'expired') return `Entry ${index} ended the previous grant with ${endings.get(ending.kind)}, and gave the lease to bob, who was waiting.`;
+  if (ending.kind !== 'expired') return `The previous grant ${endings.get(ending.kind)} in entry ${index}. Bob was waiting, so that entry gave him the lease.`;
   return `When the TTL had passed, the leader added an expire entry at index ${index}. Bob was waiting, so that entry gave him the lease.`;
 }
 
@@ -61,27 +82,30 @@ export const expectations = {
   'Find the token': [{ ...aliceHolds, isDone: hasToken('ALICE', 'alice') }],
   'Let the lease expire': [{ lease: nightly, holders: [nobody, 'alice', 'bob'], isDone: hasToken('BOB', 'bob'), explain: explainBobsToken }],
   'Write without a token': [bobHolds],
-  'Write with a token': [bobHolds],
+  'Write with a token': [{ ...bobHolds, isDone: aliceWroteFirst, obstacle: earlierWrite }],
   'Reject a stale write': [bobHolds],
   'Kill the leader': [bobHolds],
   'Lose the quorum': [bobHolds, bobHolds],
   'Split the network': [
     {},
     { lease: weekly, holders: [nobody, 'bob'], isDone: holds(weekly, 'bob') },
-    { lease: weekly, holders: ['bob'] },
+    { lease: weekly, holders: ['bob'], obstacle: missingPartition },
   ],
 };
 
 /**
- * Returns a sentence about the entry that contradicts an expectation, or '' if the log has no such entry.
+ * Returns a sentence about the fact that contradicts an expectation, or '' if no such fact is known.
  * @param {Expectation} expectation
  * @param {Facts} facts
  */
-export function contradiction({ lease = '', holders = [] }, facts) {
+export const contradiction = (expectation, facts) => wrongHolder(expectation, facts) || (expectation.obstacle?.(facts) ?? '');
+
+/** @type {(expectation: Expectation, facts: Facts) => string} */
+function wrongHolder({ lease = '', holders = [] }, facts) {
   const change = lease && latestChange(facts, lease);
   if (!change) return '';
   const isGrant = change.kind === 'granted';
   if (holders.includes(isGrant ? change.holder ?? '' : nobody)) return '';
-  const fact = isGrant ? `granted it to ${change.holder}` : `ended the grant of ${change.holder} with ${endings.get(change.kind)}`;
-  return `This step needs ${holders.at(-1)} to hold ${lease}, but log entry ${change.index} ${fact}.`;
+  const fact = isGrant ? `it was granted to ${change.holder}` : `${change.holder}’s grant ${endings.get(change.kind)}`;
+  return `This step needs ${holders.at(-1)} to hold ${lease}, but ${fact} in log entry ${change.index}.`;
 }

@@ -1,8 +1,8 @@
 // Decides which tasks of the tour are still open, and warns if the text does not fit what has happened.
 //
 // A task is a question or a block of commands. If tourlog.mjs can recognize a block's effect, only that effect
-// completes the block. Any other block is complete when it has been run or typed, has printed its example output,
-// and the log does not contradict it.
+// completes the block. Any other block must have been run or typed, and must have printed its example output.
+// No block is completed while a known fact contradicts its text.
 //
 // The terminal runs one input at a time, but the log arrives separately, and may trail the output. So the verdict
 // on a run waits briefly for the log, and a block is still completed if its effect appears later.
@@ -50,7 +50,7 @@ export class Progress {
     this.app = app;
     this.terminal = terminal;
     this.steps = steps;
-    this.facts = { log: app.events.recent, variables: terminal.session.variables };
+    this.facts = { app, log: app.events.recent, variables: terminal.session.variables };
     for (const { title, elements } of steps) {
       elements.filter(isCommand).forEach((block, i) => this.#blocks.set(block, expectations[title]?.[i] ?? {}));
     }
@@ -97,7 +97,8 @@ export class Progress {
 
   /** @type {(block: Element, hasPrinted: boolean) => boolean} */
   #hasWorked(block, hasPrinted) {
-    return this.#blocks.get(block)?.isDone?.(this.facts) ?? (hasPrinted && !this.#contradiction(block));
+    const hasResult = this.#blocks.get(block)?.isDone?.(this.facts) ?? hasPrinted;
+    return hasResult && !this.#contradiction(block);
   }
 
   /** Completes the blocks whose effects have appeared in the log. */
@@ -164,18 +165,21 @@ export class Progress {
     const block = this.#firstOpenBlock(step);
     const idle = step.elements.filter((element) => element !== this.running?.block);
     const earlier = this.steps.slice(0, this.steps.indexOf(step)).map(this.#firstOpenBlock);
-    const skipped = earlier.find((one) => one && one !== this.running?.block);
+    const running = earlier.findIndex((one) => one && one === this.running?.block);
+    if (running >= 0) return `The commands of step ${running + 1} are still running.`;
+    const skipped = earlier.find(Boolean);
     const skippedStep = `step ${earlier.indexOf(skipped) + 1}`;
-    const goBack = skipped && !this.#contradiction(skipped) && `Complete ${skippedStep} first, or click “Start over”.`;
 
     if (block && idle.includes(block) && this.hasFailed(block)) {
-      const { leader, faults } = this.app.current();
       const cause = this.#contradiction(block);
+      const isPrerequisite = skipped && this.#blocks.get(skipped)?.lease === this.#blocks.get(block)?.lease;
       const wasStopped = this.#surprises.get(block) === 'stopped';
-      const mayRetry = !cause && !skipped && wasStopped && leader && faults.length === 0;
-      const observed = wasStopped ? 'These commands were stopped.' : 'These commands did not give the result that the tour expects.';
-      const lastResort = cause ? 'To see its result, click “Start over”.' : 'The terminal shows what happened.';
-      return `${cause || observed} ${mayRetry ? 'Run them again.' : goBack || lastResort}`;
+      const observed = cause || (wasStopped ? 'These commands were stopped.' : 'These commands did not give the result that the tour expects.');
+      const { leader, faults } = this.app.current();
+      if (isPrerequisite && !this.#contradiction(skipped)) return `${observed} Complete ${skippedStep} first, or click “Start over”.`;
+      if (cause) return `${observed} To see its result, click “Start over”.`;
+      const mayRetry = wasStopped && !isPrerequisite && leader && faults.length === 0;
+      return `${observed} ${mayRetry ? 'Run them again.' : 'The terminal shows what happened.'}`;
     }
     if (idle.some((element) => this.#surprises.has(element))) return 'The text describes the expected result, which your commands did not give.';
     if (idle.some((element) => element === this.#repeatedInVain)) return 'The repetition did not give the result of the first run. You can continue the tour.';

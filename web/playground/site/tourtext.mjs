@@ -40,8 +40,8 @@ export function isExpected(block, output) {
 }
 
 /**
- * Reports whether a text has all commands of a block, in their order. Spaces, quotes and the paths of the programs
- * may differ, and a value may stand for its variable.
+ * Reports whether a text has all commands of a block, in their order. Quotes, the order of a command's words and the paths
+ * of the programs may differ, and a value may stand for its variable.
  * @param {Element} block
  * @param {string} text
  * @param {Map<string, string>} variables
@@ -49,8 +49,10 @@ export function isExpected(block, output) {
 export function hasCommands(block, text, variables) {
   const commandsIn = (/** @type {string} */ lines) => lines
     .replace(/\$(\w+)/g, (variable, name) => variables.get(name) ?? variable)
-    .replace(/(\.\/)?(bin\/|scripts\/)|cluster\.sh|http:\/\/|\\\n|["'$ ]/g, '')
-    .split(/[\n;]/).filter(Boolean);
+    .replace(/(\.\/)?(bin\/|scripts\/)|cluster\.sh|http:\/\/|\\\n|["'$]/g, '')
+    .split(/[\n;]/)
+    .map((command) => command.trim().split(/[\s=]+/).sort().join(' '))
+    .filter(Boolean);
   const missing = commandsIn(block.textContent ?? '');
   for (const command of commandsIn(text)) if (command === missing[0]) missing.shift();
   return missing.length === 0;
