@@ -53,7 +53,7 @@ func TestEvents_EmptyListNamesItsReason(t *testing.T) {
 	p.click("Resume")
 	p.waitForEvents("Granted")
 	p.click("Raft")
-	p.waitForText(".table-note", "The choice of kinds above hides 1 event.")
+	p.waitForText(".table-note", "The selected filters hide 1 event.")
 	p.fill("Filter by", "bob")
 	p.waitForText(".table-note", "has searched the latest 2 events")
 }

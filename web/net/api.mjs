@@ -251,7 +251,7 @@ export class Api {
   }
 
   /**
-   * Is like request, but replaces a node's advice to retry if the web UI, which sees all nodes, knows of an obstacle.
+   * Sends a request, and replaces the node's advice to retry if the web UI, which sees all nodes, knows of an obstacle.
    * @template T
    * @param {string} id
    * @param {string} path
@@ -262,7 +262,7 @@ export class Api {
     /** @type {Result<T>} */
     const result = await this.request(id, path, options);
     if (result.ok || result.status < 503) return result;
-    const { code, detail } = result.body;
+    const { code, detail = '' } = result.body; // A proxy may respond with other JSON.
     const cause = detail.replace(/; [^;]*\bretry\b.*/, '');
     const obstacle = cause !== detail && obstacleAt(clusterAt(this.history, performance.now()), id);
     return obstacle ? failure(result.status, code, `${failureText({ code, detail: cause })} ${obstacle}`) : result;

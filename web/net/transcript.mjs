@@ -17,7 +17,7 @@ const storageName = 'leasehold-transcript';
 /** Converts a time of the page into one that stays valid after a reload. */
 const absolute = (t = performance.now()) => performance.timeOrigin + t;
 
-/** @typedef {{text: string, isRequest?: boolean}} Entry It is an action, a client's request, or a gap. */
+/** @typedef {{text: string, isRequest?: boolean}} Entry An action, a gap, or a client's request, which has `isRequest`. */
 
 /** @param {Entry | undefined} entry */
 const isCommand = (entry) => entry?.text.startsWith('# Incomplete') === false;
@@ -46,7 +46,7 @@ export class Transcript {
   /** Whether the user has acted since the list began, and since the last scenario. */
   get isPlaying() { return isCommand(this.#state.entries.at(-1)); }
 
-  /** Is like isPlaying, but ignores the requests of clients, which change neither a node's process nor its faults. */
+  /** Like isPlaying, but a client's request does not count, because it changes neither a process nor a fault. */
   get isDriving() { return isCommand(this.#state.entries.findLast(({ isRequest }) => !isRequest)); }
 
   clear() { this.#save({ entries: [] }); }

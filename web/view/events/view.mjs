@@ -101,7 +101,7 @@ export class EventsView {
   #whyEmpty() {
     const { lines } = this.#journal;
     const hidden = filterJournal(lines, { text: this.#text, topic: 'all', renewals: true }).length;
-    if (hidden > 0) return `The choice of kinds above hides ${count(hidden, 'event')}.`;
+    if (hidden > 0) return `The selected filters hide ${count(hidden, 'event')}.`;
     if (this.#paused) return 'The list is paused. Select Resume to include newer events.';
     if (!this.app.events.node) return 'The web UI is waiting for a node to send its events.';
     return lines.length > 0 ? `The web UI has searched the latest ${count(lines.length, 'event')}.` : 'Events appear here as the nodes commit them.';
