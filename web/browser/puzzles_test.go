@@ -86,8 +86,11 @@ func TestCommandLines_AreRecordedByThePlayground(t *testing.T) {
 			t.Errorf("%s\nwas recorded as %q, want %q", tt.line, got, want)
 		}
 	}
-	p.enter("sleep 0.2")
-	p.waitForText(".transcript code:last-child", "sleep 0.2")
+	p.enter("sleep 0.25")
+	p.waitForText(".transcript code:last-child", "sleep 0.25")
+	p.press("sleep 9999\r")
+	p.clickIn("#terminal", "Stop")
+	p.waitFor(`/^sleep \d+\.\d$/.test(document.querySelector('.transcript code:last-child').textContent)`)
 	p.enter("pause n1; "+cutN1+" --timeout 1s; resume n1", "outcome_unknown")
 	p.waitForText(".transcript", "# Incomplete: an action got no response")
 	p.enter("leasehold fault --delay 1ms delay --for 1h --server 127.0.0.1:8001")

@@ -355,6 +355,16 @@ func TestPlayground_TourNamesAMissingPartition(t *testing.T) {
 	p.waitForText("#tour .warning", "This step needs a partition, but no node is cut off from the others. To see its result, click “Start over”.")
 }
 
+func TestPlayground_TourAsksBeforeAReloadOnlyIfStepsWouldBeLost(t *testing.T) {
+	const asks = "!dispatchEvent(new Event('beforeunload', { cancelable: true }))"
+	p := openTour(t, "Acquire a lease")
+	before := eval[bool](p, asks)
+	p.runBlock()
+	if after := eval[bool](p, asks); before || !after {
+		t.Errorf("the tour asks before a reload: got %t at first and %t after a command, want false and true", before, after)
+	}
+}
+
 func TestPlayground_TourWaitsForAnEarlierStep(t *testing.T) {
 	p := openTourWithAlice(t)
 	p.runInstead("sleep 9999")
