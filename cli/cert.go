@@ -6,8 +6,8 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
-	"leasehold/certs"
 	"leasehold/internal/plain"
+	"leasehold/transport/certs"
 )
 
 func (p *program) certCommand() *urfave.Command {

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 // Size limits, in bytes, for the files that users name.

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	urfave "github.com/urfave/cli/v2"
 
-	"leasehold/internal/gateway"
+	"leasehold/httpapi/gateway"
 	proc "leasehold/internal/process"
 	"leasehold/supervise"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"leasehold/certs"
+	"leasehold/transport/certs"
 )
 
 // serveGateway runs "leasehold gateway" in this process, and waits until it listens.

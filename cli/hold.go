@@ -6,9 +6,9 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/cli/internal/hold"
+	"leasehold/cli/internal/timeline"
 	"leasehold/client"
 	"leasehold/lease"
-	"leasehold/timeline"
 )
 
 type holdFlags struct {

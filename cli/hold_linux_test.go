@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"leasehold/cli/internal/hold"
+	"leasehold/cli/internal/timeline"
 	"leasehold/httpapi/wire"
 	"leasehold/supervise"
-	"leasehold/timeline"
 )
 
 // holdProcess is a process that runs "leasehold hold --json".

@@ -3,7 +3,7 @@ package cli
 import (
 	urfave "github.com/urfave/cli/v2"
 
-	"leasehold/keys"
+	"leasehold/cluster/keys"
 )
 
 func (p *program) keyCommand() *urfave.Command {

@@ -11,8 +11,8 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
-	"leasehold/certs"
 	"leasehold/cluster"
+	"leasehold/transport/certs"
 )
 
 // parseServe parses the flags of "leasehold serve" without starting a node.

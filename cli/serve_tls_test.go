@@ -15,11 +15,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"leasehold/certs"
 	"leasehold/client"
 	"leasehold/cluster"
+	"leasehold/cluster/metrics"
 	"leasehold/httpapi/wire"
-	"leasehold/metrics"
+	"leasehold/transport/certs"
 	"leasehold/transport/memory"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/cli/internal/timeline"
 	"leasehold/client"
 	"leasehold/httpapi/wire"
 	"leasehold/internal/plain"
 	"leasehold/lease"
-	"leasehold/timeline"
 )
 
 type timelineFlags struct {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"leasehold/timeline"
+	"leasehold/cli/internal/timeline"
 )
 
 // Two holders hold a lease one after the other. Timeline shows them as text, SVG, Mermaid and JSON,

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
-	"leasehold/strictjson"
+	"leasehold/internal/strictjson"
 )
 
 // Concurrent calls to one server are sent together in one HTTP request, a batch, which makes each

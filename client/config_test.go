@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 // A server is a host and a port, with an optional scheme. A path, a query or credentials are rejected.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"leasehold/internal/redact"
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 // serverList holds the servers that the client knows, and which of them it believes to be the

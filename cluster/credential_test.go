@@ -12,7 +12,7 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
-	"leasehold/keys"
+	"leasehold/cluster/keys"
 	"leasehold/lease"
 	"leasehold/transport"
 )

@@ -15,7 +15,7 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
-	"leasehold/keys"
+	"leasehold/cluster/keys"
 	"leasehold/transport"
 )
 

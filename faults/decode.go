@@ -3,7 +3,7 @@ package faults
 import (
 	"slices"
 
-	"leasehold/strictjson"
+	"leasehold/internal/strictjson"
 )
 
 // faultFields lists the fields of all kinds. [Fault.Validate] checks which fields a kind needs.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"leasehold/strictjson"
-	"leasehold/utf8text"
+	"leasehold/internal/strictjson"
+	"leasehold/internal/utf8text"
 )
 
 // Fault describes one injected failure. A field with the zero value counts as absent.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"leasehold/faults"
-	"leasehold/strictjson"
-	"leasehold/utf8text"
+	"leasehold/internal/strictjson"
+	"leasehold/internal/utf8text"
 )
 
 // good has the JSON of a valid fault for each kind that a node can inject.

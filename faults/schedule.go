@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 // Step is a fault with a start time and a target node.

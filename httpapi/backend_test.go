@@ -17,9 +17,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"leasehold/cluster"
+	"leasehold/cluster/metrics"
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
-	"leasehold/metrics"
 )
 
 // fakeBackend records every call and returns canned results.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"leasehold/cluster"
+	"leasehold/httpapi/internal/browser"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/browser"
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 // checkHost refuses a browser request whose host name does not belong to a member. The check is

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"leasehold/cluster"
-	"leasehold/internal/decode"
-	"leasehold/keys"
+	"leasehold/cluster/keys"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/internal/strictjson"
+	"leasehold/internal/utf8text"
 	"leasehold/lease"
-	"leasehold/strictjson"
-	"leasehold/utf8text"
 )
 
 // maxBody is the maximum size of a request body, in bytes.

@@ -9,9 +9,9 @@ import (
 
 	"leasehold/httpapi/internal/control"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/strictjson"
+	"leasehold/internal/utf8text"
 	"leasehold/lease"
-	"leasehold/strictjson"
-	"leasehold/utf8text"
 )
 
 // The endpoint in this file crashes, pauses and restarts the processes of a local cluster. The node

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
+	"leasehold/httpapi/wire/decode"
 	"leasehold/lease"
 )
 

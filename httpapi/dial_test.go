@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"leasehold/certs"
 	"leasehold/transport"
+	"leasehold/transport/certs"
 	"leasehold/transport/memory"
 )
 

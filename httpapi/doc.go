@@ -21,9 +21,8 @@
 // The other handlers are in files that are named after their subject. conn.go, conn_write.go and
 // stream.go protect the node from slow clients. lab.go injects faults in lab mode (--lab), in which
 // a user can cause failures on purpose. Package wire defines the JSON bodies, and internal/kubeapi
-// implements the Kubernetes API. Two packages at the root of the module are shared with package
-// clienttest: internal/decode reads the requests for leases and registers, and internal/render
-// builds the responses.
+// implements the Kubernetes API. Two packages are shared with package clienttest: wire/decode reads
+// the requests for leases and registers, and wire/render builds the responses.
 //
 // # Terms
 //

@@ -12,8 +12,8 @@ import (
 
 	"leasehold/fsm"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
-	"leasehold/internal/render"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/httpapi/wire/render"
 	"leasehold/lease"
 )
 

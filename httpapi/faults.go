@@ -6,9 +6,9 @@ import (
 	"leasehold/faults"
 	"leasehold/faults/lab"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/render"
+	"leasehold/httpapi/wire/render"
+	"leasehold/internal/utf8text"
 	"leasehold/lease"
-	"leasehold/utf8text"
 )
 
 // The endpoints in this file control the faults of the node that receives the request, and are

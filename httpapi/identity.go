@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"leasehold/cluster"
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 // This file makes sure that a request has reached the cluster and the node that its client intended.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"leasehold/internal/utf8text"
 	"leasehold/lease"
-	"leasehold/utf8text"
 )
 
 // checkRefused sends a request, and checks that it gets the expected problem and never reaches the

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"leasehold/cluster"
+	"leasehold/cluster/keys"
 	"leasehold/httpapi/wire"
-	"leasehold/keys"
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 var (

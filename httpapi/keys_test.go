@@ -18,8 +18,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"leasehold/cluster"
+	"leasehold/cluster/keys"
 	"leasehold/httpapi/wire"
-	"leasehold/keys"
 	"leasehold/lease"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
-	"leasehold/internal/render"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/httpapi/wire/render"
 	"leasehold/lease"
 )
 

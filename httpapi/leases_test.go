@@ -14,7 +14,7 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
-	"leasehold/internal/decode"
+	"leasehold/httpapi/wire/decode"
 	"leasehold/lease"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
-	"leasehold/strictjson"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/internal/strictjson"
 )
 
 // LogLevels lists the log levels of a node, the most verbose first.

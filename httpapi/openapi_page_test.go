@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"leasehold/internal/decode"
+	"leasehold/httpapi/wire/decode"
 	"leasehold/lease"
 )
 

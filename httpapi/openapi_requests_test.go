@@ -15,8 +15,8 @@ import (
 
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/strictjson"
 	"leasehold/lease"
-	"leasehold/strictjson"
 )
 
 // openapi.yaml and the decoders accept and reject the same bodies and queries. The cases include

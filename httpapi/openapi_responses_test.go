@@ -24,7 +24,7 @@ import (
 	"leasehold/cluster/clustertest"
 	"leasehold/faults"
 	"leasehold/faults/lab"
-	"leasehold/internal/decode"
+	"leasehold/httpapi/wire/decode"
 	"leasehold/lease"
 )
 

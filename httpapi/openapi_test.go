@@ -13,9 +13,9 @@ import (
 	"leasehold/cluster"
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/internal/strictjson"
 	"leasehold/lease"
-	"leasehold/strictjson"
 )
 
 // openapi.yaml agrees with what can be read from the code: the routes, the parameters, and the

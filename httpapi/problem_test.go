@@ -16,8 +16,8 @@ import (
 	"leasehold/httpapi/internal/control"
 	"leasehold/httpapi/internal/kubeapi"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/strictjson"
 	"leasehold/lease"
-	"leasehold/strictjson"
 )
 
 // refusal returns the error that a node returns when the lease table refuses a command.

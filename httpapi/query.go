@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"leasehold/internal/utf8text"
 	"leasehold/lease"
-	"leasehold/utf8text"
 )
 
 // via is the query parameter that a node adds when it redirects a request to the leader. Its value

@@ -2,8 +2,8 @@ package httpapi
 
 import (
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
-	"leasehold/internal/render"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/httpapi/wire/render"
 	"leasehold/lease"
 )
 

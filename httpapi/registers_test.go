@@ -12,8 +12,8 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/utf8text"
 	"leasehold/lease"
-	"leasehold/utf8text"
 )
 
 // fakeRegister has its last accepted write at index 20, with token 12.

@@ -6,12 +6,12 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/render"
+	"leasehold/httpapi/wire/render"
 	"leasehold/lease"
 )
 
 // This file converts the types of packages cluster and lease into the JSON types of package wire.
-// The conversions that package clienttest also needs are in internal/render.
+// The conversions that package clienttest also needs are in httpapi/wire/render.
 
 func grantOf(out cluster.Outcome) wire.Grant {
 	return render.Grant(out.Result, out.Remaining, out.ClusterID)

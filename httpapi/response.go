@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"leasehold/internal/browser"
+	"leasehold/httpapi/internal/browser"
 	"leasehold/lease"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/fsm"
-	"leasehold/internal/decode"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/internal/strictjson"
 	"leasehold/lease"
-	"leasehold/strictjson"
 )
 
 // checkResponse compares a whole response body byte for byte, because clients in other languages

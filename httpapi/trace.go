@@ -5,8 +5,8 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
-	"leasehold/strictjson"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/internal/strictjson"
 )
 
 const tracePath = "/v1/trace"

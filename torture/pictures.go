@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"leasehold/picture"
+	"leasehold/internal/picture"
 	"leasehold/torture/check"
 	"leasehold/torture/history"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"leasehold/picture"
+	"leasehold/internal/picture"
 	"leasehold/torture/check"
 	"leasehold/torture/history"
 	"leasehold/torture/sets"

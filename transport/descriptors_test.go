@@ -13,9 +13,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"leasehold/certs"
 	"leasehold/faults"
 	"leasehold/faults/lab"
+	"leasehold/transport/certs"
 	"leasehold/transport/conntest"
 	"leasehold/transport/memory"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"leasehold/certs"
+	"leasehold/transport/certs"
 	"leasehold/transport/memory"
 )
 

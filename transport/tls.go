@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"leasehold/certs"
 	"leasehold/internal/overload"
+	"leasehold/transport/certs"
 )
 
 // tlsHandshake is the first byte of every TLS connection.

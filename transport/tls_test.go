@@ -19,8 +19,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"leasehold/certs"
 	"leasehold/internal/overload"
+	"leasehold/transport/certs"
 	"leasehold/transport/memory"
 )
 

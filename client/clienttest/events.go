@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
-	"leasehold/internal/render"
+	"leasehold/httpapi/wire/render"
 	"leasehold/lease"
 )
 

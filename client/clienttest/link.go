@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
+	"leasehold/httpapi/wire/decode"
 	"leasehold/lease"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
-	"leasehold/internal/render"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/httpapi/wire/render"
+	"leasehold/internal/strictjson"
 	"leasehold/lease"
-	"leasehold/strictjson"
 )
 
 // A real server has the same limits.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
-	"leasehold/internal/render"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/httpapi/wire/render"
 	"leasehold/lease"
 )
 

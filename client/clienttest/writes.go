@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"leasehold/httpapi/wire"
-	"leasehold/internal/decode"
-	"leasehold/internal/render"
+	"leasehold/httpapi/wire/decode"
+	"leasehold/httpapi/wire/render"
 	"leasehold/lease"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"leasehold/faults"
-	"leasehold/strictjson"
+	"leasehold/internal/strictjson"
 )
 
 // MaxActive is the maximum number of faults that can be active at the same time.

@@ -12,10 +12,10 @@ import (
 	"sync"
 	"time"
 
+	"leasehold/cli/internal/timeline"
 	"leasehold/client"
 	"leasehold/httpapi/wire"
 	"leasehold/supervise"
-	"leasehold/timeline"
 )
 
 const (

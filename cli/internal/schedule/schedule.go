@@ -12,8 +12,8 @@ import (
 
 	"leasehold/client"
 	"leasehold/faults"
+	"leasehold/faults/steps"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/steps"
 )
 
 // Player plays a schedule. Set all exported fields before calling Run.

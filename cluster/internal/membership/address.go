@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"leasehold/cluster/internal/replica"
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 // CheckID returns an error if id is not a valid node ID.

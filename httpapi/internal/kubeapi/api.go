@@ -14,12 +14,12 @@ import (
 	"net/http"
 
 	"leasehold/cluster"
+	"leasehold/cluster/keys"
 	"leasehold/fsm"
 	"leasehold/httpapi/kube"
 	"leasehold/httpapi/wire"
-	"leasehold/keys"
+	"leasehold/internal/strictjson"
 	"leasehold/lease"
-	"leasehold/strictjson"
 )
 
 // ErrNotFound reports that a Lease does not exist, which means that the lease is not held.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"leasehold/internal/strictjson"
+	"leasehold/internal/utf8text"
 	"leasehold/lease"
-	"leasehold/strictjson"
-	"leasehold/utf8text"
 )
 
 // ignoredParams are query parameters that every route accepts and that have no effect.

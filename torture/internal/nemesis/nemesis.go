@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"leasehold/faults"
-	"leasehold/internal/steps"
+	"leasehold/faults/steps"
 	"leasehold/torture/history"
 	"leasehold/torture/work"
 )

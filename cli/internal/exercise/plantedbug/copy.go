@@ -26,7 +26,7 @@ var (
 	// editable lists the packages that the check takes from the working copy.
 	editable = []string{"lease", "cluster/expiry"}
 	// imported lists the packages that are in the working copy only so that it compiles.
-	imported = []string{"faults", "faults/lab", "strictjson", "utf8text"}
+	imported = []string{"faults", "faults/lab", "internal/strictjson", "internal/utf8text"}
 )
 
 const (

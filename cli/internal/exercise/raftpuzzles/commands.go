@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 // command is one command of a solution. It has args, a request, a time to sleep or a typo.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 var (

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode"
 
-	"leasehold/utf8text"
+	"leasehold/internal/utf8text"
 )
 
 // The limits of one file. The exercise's README states them.
