@@ -24,14 +24,14 @@ check: RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env 
 
 # `make test` leaves out these packages and the examples, because they are slow or test only the
 # project's tools. `make check` tests all packages.
-NOT_QUICK = ./bench ./cli/internal/... ./client/internal/... ./scripts/... ./torture/...
+NOT_QUICK = ./bench ./cli/internal/... ./client/conformance ./client/internal/... ./grading/... ./scripts/... ./torture/...
 
 # `make test` includes these two packages nevertheless. They patch the source code as text, so any change
 # can break them.
-PATCHING = $(wildcard ./cli/internal/exercise/plantedbug ./torture/mutants)
+PATCHING = $(wildcard ./grading/exercise/plantedbug ./torture/mutants)
 
 # The tests of these packages mostly wait for processes that they have started.
-WAITING = ./cli ./docs/clients ./scripts ./torture ./cli/internal/conformance
+WAITING = ./cli ./docs/clients ./scripts ./torture ./client/conformance
 
 TARGETS = help build dist playground dist/playground cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
 	test test-all test-packages test-processes test-examples \

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"leasehold/cli/internal/conformance"
+	"leasehold/client/conformance"
 )
 
 func TestConformance_ListsTheSelectedScenarios(t *testing.T) {

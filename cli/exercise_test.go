@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"leasehold/cli/internal/exercise"
+	"leasehold/grading/exercise"
 )
 
 // The tests in examples/exercises/solutions check right and wrong solutions.

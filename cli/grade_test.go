@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"leasehold/cli/internal/grade"
+	"leasehold/grading/grade"
 )
 
 // results writes the files of a submission into a directory with the name of the student.

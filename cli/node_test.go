@@ -22,9 +22,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/client"
+	"leasehold/client/localcluster"
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/localcluster"
 )
 
 // testTimeout limits each wait in these tests. Most steps take well under a second, but the machine

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"leasehold/internal/localcluster"
+	"leasehold/client/localcluster"
 )
 
 // A service manager stops a node with SIGTERM and expects exit code 0. After SIGINT the node

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"leasehold/client"
+	"leasehold/client/localcluster"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/localcluster"
 )
 
 // trio is a cluster of three processes, which end with the test.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"leasehold/client"
+	"leasehold/client/localcluster"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/localcluster"
 	"leasehold/lease"
 )
 

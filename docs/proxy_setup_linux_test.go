@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"leasehold/client/localcluster"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/localcluster"
 	"leasehold/internal/process"
 )
 

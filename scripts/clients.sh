@@ -15,4 +15,4 @@ scripts/client-typescript.sh install "$installed"
 # The scripts install nothing if the tools of their language are missing.
 drivers=()
 [[ ! -d $installed/drivers ]] || drivers=(-drivers "$installed/drivers")
-go test -count=1 -timeout 30m ./cli/internal/conformance -full ${drivers[@]+"${drivers[@]}"} "$@"
+go test -count=1 -timeout 30m ./client/conformance -full ${drivers[@]+"${drivers[@]}"} "$@"

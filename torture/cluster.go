@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"leasehold/client"
+	"leasehold/client/localcluster"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/localcluster"
 	"leasehold/torture/work"
 )
 

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 
 	api "leasehold/client"
+	"leasehold/client/localcluster"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/localcluster"
 )
 
 // These are the peer names of the leasehold binary under test and of the version that it is

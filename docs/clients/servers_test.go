@@ -12,8 +12,8 @@ import (
 
 	"leasehold/cli"
 	"leasehold/client"
+	"leasehold/client/localcluster"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/localcluster"
 	"leasehold/supervise"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The test of three nodes under faults is in cli/internal/exercise/leaseserver.
+// The test of three nodes under faults is in grading/exercise/leaseserver.
 func TestOneNodeGrantsRefusesAndExpires(t *testing.T) {
 	n, err := start(config{http: "n1", raft: "127.0.0.1:0", peers: "n1=127.0.0.1:0", data: t.TempDir(), electionTimeout: 50 * time.Millisecond})
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 var record = flag.String("record", "", "run the simulation that config.json in this `DIRECTORY` describes, and save it there unchecked")
 
 // TestRecord runs one simulation for a caller that checks the history itself, and cannot trust the
-// lease table in this binary to replay the log. The caller is cli/internal/exercise/plantedbug. A
+// lease table in this binary to replay the log. The caller is grading/exercise/plantedbug. A
 // configuration without a schedule gets the schedule of its seed.
 func TestRecord(t *testing.T) {
 	if *record == "" {

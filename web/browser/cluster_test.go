@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"leasehold/internal/localcluster"
+	"leasehold/client/localcluster"
 	"leasehold/internal/process"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"leasehold/internal/localcluster"
+	"leasehold/client/localcluster"
 	"leasehold/internal/process"
 )
 
