@@ -54,10 +54,10 @@ cluster: build ## start a local cluster (NODES=3 or 5; SLOW=1 or 0)
 	scripts/cluster.sh $(strip start $(NODES) $(if $(SLOW),$(if $(filter 0 no off false,$(SLOW)),--no-slow,--slow)))
 
 playground: ## build dist/playground, and serve it on loopback (PORT=8200)
-	@go run ./web/playground -port '$(PORT)' -repository '$(REPOSITORY)'
+	@go run ./playground -port '$(PORT)' -repository '$(REPOSITORY)'
 
 dist/playground:
-	@go run ./web/playground -repository '$(REPOSITORY)'
+	@go run ./playground -repository '$(REPOSITORY)'
 
 status: ## show the nodes of the local cluster, and any partition
 	@scripts/cluster.sh status

@@ -9,7 +9,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 )
 
-// inBrowser is true in the playground (web/playground). It is a constant, so each build leaves out
+// inBrowser is true in the playground (playground/node). It is a constant, so each build leaves out
 // the code of the other case.
 const inBrowser = runtime.GOOS == "js"
 

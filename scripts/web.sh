@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Checks the web UI with Node.js. If npm is missing, the check is skipped, except in CI. Building the UI
-# needs no Node.js, because it consists of plain ES modules that `go build` embeds.
+# Checks the web UI and the playground with Node.js. If npm is missing, the check is skipped, except in CI.
+# Building the UI needs no Node.js, because it consists of plain ES modules that `go build` embeds.
 #
 #   scripts/web.sh install    install the tools of web/package.json, unless they are up to date
 #   scripts/web.sh lint       check the JSDoc types with tsc, and run eslint, which forbids innerHTML
-#   scripts/web.sh test       run the unit tests in web/test
+#   scripts/web.sh test       run the unit tests in web/test and playground/test
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../web"
 
@@ -28,8 +28,9 @@ lint)
   install_tools
   failed=0
   node_modules/.bin/tsc -p . || failed=1
-  node_modules/.bin/eslint --max-warnings 0 . || failed=1
+  # eslint ignores files outside its working directory.
+  (cd .. && web/node_modules/.bin/eslint --config web/eslint.config.mjs --max-warnings 0 web playground) || failed=1
   exit "$failed"
   ;;
-test) node --test test/*.test.mjs ;;
+test) node --test test/*.test.mjs ../playground/test/*.test.mjs ;;
 esac

@@ -1,4 +1,4 @@
-// The lint rules of the web UI and its tests. Types are checked separately, by tsc.
+// The lint rules of the web UI, the playground and their tests. Types are checked separately, by tsc.
 
 import js from '@eslint/js';
 import globals from 'globals';
@@ -30,7 +30,7 @@ export default [
     },
   },
   // The model gets no globals of the browser, so it cannot use timers, the network or the DOM by accident.
-  { files: ['model/**'], languageOptions: { globals: pureGlobals } },
-  { files: ['test/**'], languageOptions: { globals: globals.nodeBuiltin } },
-  { ignores: ['model/**', 'test/**'], languageOptions: { globals: globals.browser } },
+  { files: ['**/model/**'], languageOptions: { globals: pureGlobals } },
+  { files: ['**/test/**'], languageOptions: { globals: globals.nodeBuiltin } },
+  { ignores: ['**/model/**', '**/test/**'], languageOptions: { globals: globals.browser } },
 ];

@@ -5,7 +5,7 @@ import { mock, test } from 'node:test';
 
 mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'Date'], now: 1000 });
 performance.now = Date.now.bind(Date);
-const { setStopped } = await import('../playground/site/clock.mjs');
+const { setStopped } = await import('../site/clock.mjs');
 
 const pass = (/** @type {number} */ ms) => mock.timers.tick(ms);
 

@@ -4,8 +4,8 @@
 // The commands of one input run in order. A refusal skips the remaining commands. An exit code skips them only if
 // the caller asks for that.
 
-import { clip } from '../../model/words.mjs';
-import { sleep } from '../../net/api.mjs';
+import { clip } from '../../web/model/words.mjs';
+import { sleep } from '../../web/net/api.mjs';
 import { signalCommand } from './connection.mjs';
 import { indent, parseJSON } from './curl.mjs';
 import { leasehold } from './leasehold.mjs';
@@ -13,7 +13,7 @@ import { curl } from './request.mjs';
 import { commandsOf } from './shell.mjs';
 import { clusterUsage, Invocation } from './verbs.mjs';
 
-/** @import { App } from '../../app.mjs' */
+/** @import { App } from '../../web/app.mjs' */
 /** @import { Signal } from './connection.mjs' */
 /** @import { Script } from './script.mjs' */
 /** @import { Command } from './shell.mjs' */

@@ -1,12 +1,12 @@
 // Starts the nodes, and then the web UI. The UI takes the replaced fetch for a gateway.
 
-import { isUp } from '../../model/cluster.mjs';
-import { host } from '../../model/host.mjs';
-import { list } from '../../model/words.mjs';
-import { sleep } from '../../net/api.mjs';
-import { cases, scenarios } from '../../scenarios/index.mjs';
-import { offerScenario } from '../../view/guide.mjs';
-import { restoreTheme } from '../../view/header.mjs';
+import { isUp } from '../../web/model/cluster.mjs';
+import { host } from '../../web/model/host.mjs';
+import { list } from '../../web/model/words.mjs';
+import { sleep } from '../../web/net/api.mjs';
+import { cases, scenarios } from '../../web/scenarios/index.mjs';
+import { offerScenario } from '../../web/view/guide.mjs';
+import { restoreTheme } from '../../web/view/header.mjs';
 import { showBar } from './bar.mjs';
 import { isStopped } from './clock.mjs';
 import { load, nodes, nodesThatAre, send, setClocksStopped, startNode } from './connection.mjs';
@@ -15,8 +15,8 @@ import { Script } from './script.mjs';
 import { Terminal } from './terminal.mjs';
 import { linkName, Tour } from './tour.mjs';
 
-/** @import { App } from '../../app.mjs' */
-/** @import { Scenario } from '../../scenarios/guide.mjs' */
+/** @import { App } from '../../web/app.mjs' */
+/** @import { Scenario } from '../../web/scenarios/guide.mjs' */
 
 const slowStart = 15_000;
 const forgottenAfter = 300_000;
@@ -102,7 +102,7 @@ export async function start() {
   for (const id of nodes.keys()) startNode(id, manual);
 
   host.isPlayground = true;
-  const { app } = await import('../../main.mjs');
+  const { app } = await import('../../web/main.mjs');
   const script = new Script(app, manual);
   Reflect.set(globalThis, 'fetch', fetchFromNode.bind(null, script));
   app.start();

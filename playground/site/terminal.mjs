@@ -1,12 +1,12 @@
 // The terminal pane: the output, the input field and its history. While session.mjs runs an input, the next
 // input waits in the field.
 
-import { storage } from '../../net/storage.mjs';
-import { button, cardHead, iconButton } from '../../view/controls.mjs';
-import { h, render } from '../../view/dom.mjs';
+import { storage } from '../../web/net/storage.mjs';
+import { button, cardHead, iconButton } from '../../web/view/controls.mjs';
+import { h, render } from '../../web/view/dom.mjs';
 import { Session } from './session.mjs';
 
-/** @import { App } from '../../app.mjs' */
+/** @import { App } from '../../web/app.mjs' */
 /** @import { Script } from './script.mjs' */
 /** @import { Ending } from './session.mjs' */
 

@@ -1,12 +1,12 @@
 // Runs the real command line of leasehold, and lists its effects in "Your commands". The requests that a command sends
 // decide how it is listed, so that only the command line interprets the arguments.
 
-import { quote } from '../../net/commands.mjs';
+import { quote } from '../../web/net/commands.mjs';
 import { signalCommand, startCommand } from './connection.mjs';
 import { nodeAt, parseJSON, urlOf } from './curl.mjs';
 
-/** @import { App } from '../../app.mjs' */
-/** @import { Result } from '../../net/api.mjs' */
+/** @import { App } from '../../web/app.mjs' */
+/** @import { Result } from '../../web/net/api.mjs' */
 /** @import { Job } from './session.mjs' */
 
 /** The exit codes above this one mean that a signal has ended the command. */

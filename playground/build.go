@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	siteDir    = "web/playground/site"
+	siteDir    = "playground/site"
 	puzzlesDir = "examples/exercises/5-raft-puzzles/commands"
 	// The page decompresses the program itself, because not every web host compresses responses. With the
 	// extension .gz, some hosts would make the browser decompress it first.
@@ -69,7 +69,7 @@ func (site files) addProgram() error {
 	defer os.RemoveAll(scratch)
 	output := filepath.Join(scratch, "node.wasm")
 	// The build tags leave out HTTP/2, which requires TLS, and the generator of manual pages.
-	if _, err := goTool("build", "-trimpath", "-buildvcs=false", "-tags=nethttpomithttp2,urfave_cli_no_docs", "-ldflags=-s -w", "-o", output, "./web/playground/node"); err != nil {
+	if _, err := goTool("build", "-trimpath", "-buildvcs=false", "-tags=nethttpomithttp2,urfave_cli_no_docs", "-ldflags=-s -w", "-o", output, "./playground/node"); err != nil {
 		return err
 	}
 	program, err := os.ReadFile(output)
@@ -156,22 +156,25 @@ func (site files) hash() string {
 	return fmt.Sprintf("%.6x", sum.Sum(nil))
 }
 
+var fileReference = regexp.MustCompile(`="(web/|playground/)`)
+
 // write replaces dir with the files. It renames the modules from .mjs to .js, because many web hosts
-// serve the former with a content type that browsers refuse. It adds a hash to the name of the directory
-// web, so that a browser never combines these files with cached files of another build.
+// serve the former with a content type that browsers refuse. All files but the page go into a directory
+// whose name has a hash, so that a browser never combines them with cached files of another build.
 func (site files) write(dir string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
 	versioned := "web-" + site.hash() + "/"
 	for name, content := range site {
-		if name == "index.html" {
-			content = bytes.ReplaceAll(content, []byte(`="web/`), []byte(`="`+versioned))
-		}
 		if name != programFile {
 			content = bytes.ReplaceAll(content, []byte(".mjs'"), []byte(".js'"))
 		}
-		name = strings.Replace(name, "web/", versioned, 1)
+		if name == "index.html" {
+			content = fileReference.ReplaceAll(content, []byte(`="`+versioned+"$1"))
+		} else {
+			name = versioned + name
+		}
 		name = filepath.Join(dir, strings.Replace(name, ".mjs", ".js", 1))
 		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, content, 0o644)); err != nil {
 			return err

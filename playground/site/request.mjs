@@ -1,11 +1,11 @@
 // Sends the request of a curl line to a node in this tab, and prints the response.
 
-import { curl as curlLine } from '../../net/commands.mjs';
+import { curl as curlLine } from '../../web/net/commands.mjs';
 import { nodes, send } from './connection.mjs';
 import { indent, nodeAt, parseCurl, parseJSON } from './curl.mjs';
 
-/** @import { App } from '../../app.mjs' */
-/** @import { Result } from '../../net/api.mjs' */
+/** @import { App } from '../../web/app.mjs' */
+/** @import { Result } from '../../web/net/api.mjs' */
 /** @import { Job } from './session.mjs' */
 
 const mostRedirects = 10;

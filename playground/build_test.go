@@ -16,14 +16,14 @@ func TestTour_LinksOnlyToAGivenRepository(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if html, err := renderTour(os.DirFS("../.."), repository); err != nil || !strings.Contains(html, want) {
+		if html, err := renderTour(os.DirFS(".."), repository); err != nil || !strings.Contains(html, want) {
 			t.Errorf("the tour for %q lacks %s: %v\n%s", address, want, err, html)
 		}
 	}
 }
 
 func TestTour_DoesNotMentionALocalCluster(t *testing.T) {
-	html, err := renderTour(os.DirFS("../.."), "")
+	html, err := renderTour(os.DirFS(".."), "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 // Parses the curl lines of the manual, and indents JSON.
 
-import { clip } from '../../model/words.mjs';
+import { clip } from '../../web/model/words.mjs';
 
 /** @typedef {{url: URL, method: string, headers: Headers, body?: string, follows: boolean, showsHeaders: boolean}} Request */
 

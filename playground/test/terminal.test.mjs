@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { indent, parseCurl } from '../playground/site/curl.mjs';
-import { commandsOf, maxLength } from '../playground/site/shell.mjs';
+import { indent, parseCurl } from '../site/curl.mjs';
+import { commandsOf, maxLength } from '../site/shell.mjs';
 
 const wordsOf = (text, variables = {}) => [...commandsOf(text, new Map(Object.entries(variables)))].map(({ words }) => words);
 const curl = (line) => parseCurl(wordsOf(line)[0]);

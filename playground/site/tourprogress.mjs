@@ -7,11 +7,11 @@
 // The terminal runs one input at a time, but the log arrives separately, and may trail the output. So the verdict
 // on a run waits briefly for the log, and a block is still completed if its effect appears later.
 
-import { sleep } from '../../net/api.mjs';
+import { sleep } from '../../web/net/api.mjs';
 import { contradiction, expectations } from './tourlog.mjs';
 import { hasCommands, isCommand, isExpected, isQuestion } from './tourtext.mjs';
 
-/** @import { App } from '../../app.mjs' */
+/** @import { App } from '../../web/app.mjs' */
 /** @import { Ending } from './session.mjs' */
 /** @import { Terminal } from './terminal.mjs' */
 /** @import { Expectation } from './tourlog.mjs' */

@@ -1,16 +1,16 @@
 // The terminal's version of scripts/cluster.sh. It has the commands that the web UI
 // can perform too, and lists them in "Your commands" with the IDs of the nodes that they have acted on.
 
-import { clip, list } from '../../model/words.mjs';
-import { sleep } from '../../net/api.mjs';
-import { clusterCommand, limitCommand, nodeCommand } from '../../net/commands.mjs';
-import { compact, limit, switchMode, timeOut } from '../../net/manual.mjs';
-import { must } from '../../scenarios/guide.mjs';
+import { clip, list } from '../../web/model/words.mjs';
+import { sleep } from '../../web/net/api.mjs';
+import { clusterCommand, limitCommand, nodeCommand } from '../../web/net/commands.mjs';
+import { compact, limit, switchMode, timeOut } from '../../web/net/manual.mjs';
+import { must } from '../../web/scenarios/guide.mjs';
 import { nodes, nodesThatAre } from './connection.mjs';
 
-/** @import { App } from '../../app.mjs' */
-/** @import { Status } from '../../model/wire.mjs' */
-/** @import { Result } from '../../net/api.mjs' */
+/** @import { App } from '../../web/app.mjs' */
+/** @import { Status } from '../../web/model/wire.mjs' */
+/** @import { Result } from '../../web/net/api.mjs' */
 /** @import { Script } from './script.mjs' */
 /** @import { Job } from './session.mjs' */
 

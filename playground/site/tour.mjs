@@ -7,18 +7,18 @@
 // that run ends at its first failed command, or as soon as the student runs another block. An open block continues
 // after a failure, so that another attempt can finish what a stopped attempt has begun.
 
-import { parseRoute } from '../../model/route.mjs';
-import { cases, scenarios } from '../../scenarios/index.mjs';
-import { button, cardHead, iconButton } from '../../view/controls.mjs';
-import { h, render } from '../../view/dom.mjs';
-import { offerScenario } from '../../view/guide.mjs';
-import { icon } from '../../view/shapes.mjs';
+import { parseRoute } from '../../web/model/route.mjs';
+import { cases, scenarios } from '../../web/scenarios/index.mjs';
+import { button, cardHead, iconButton } from '../../web/view/controls.mjs';
+import { h, render } from '../../web/view/dom.mjs';
+import { offerScenario } from '../../web/view/guide.mjs';
+import { icon } from '../../web/view/shapes.mjs';
 import { Progress } from './tourprogress.mjs';
 import { isCommand, isQuestion, readSteps, rightChoice, wrongChoice } from './tourtext.mjs';
 
-/** @import { App } from '../../app.mjs' */
-/** @import { Scenario } from '../../scenarios/guide.mjs' */
-/** @import { Child } from '../../view/dom.mjs' */
+/** @import { App } from '../../web/app.mjs' */
+/** @import { Scenario } from '../../web/scenarios/guide.mjs' */
+/** @import { Child } from '../../web/view/dom.mjs' */
 /** @import { Ending } from './session.mjs' */
 /** @import { Terminal } from './terminal.mjs' */
 

@@ -4,13 +4,13 @@
 // particular, a partition replaces all cuts, reaches a paused node when it resumes, and reaches a crashed
 // node when it starts.
 
-import { cut, heal } from '../../net/faults.mjs';
-import { must } from '../../scenarios/guide.mjs';
+import { cut, heal } from '../../web/net/faults.mjs';
+import { must } from '../../web/scenarios/guide.mjs';
 import { nodes, nodesThatAre, signalNode, startNode } from './connection.mjs';
 
-/** @import { App } from '../../app.mjs' */
-/** @import { Fault } from '../../model/wire.mjs' */
-/** @import { Result } from '../../net/api.mjs' */
+/** @import { App } from '../../web/app.mjs' */
+/** @import { Fault } from '../../web/model/wire.mjs' */
+/** @import { Result } from '../../web/net/api.mjs' */
 
 const day = 86_400_000;
 const longestPause = 600_000;

@@ -1,7 +1,7 @@
 // Compares the log with what the steps of docs/tour.md expect.
 
-/** @import { App } from '../../app.mjs' */
-/** @import { Received } from '../../model/events.mjs' */
+/** @import { App } from '../../web/app.mjs' */
+/** @import { Received } from '../../web/model/events.mjs' */
 
 /** @typedef {{app: App, log: App['events']['recent'], variables: Map<string, string>}} Facts The variables are those of the terminal. */
 

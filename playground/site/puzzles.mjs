@@ -1,13 +1,13 @@
 // States the Raft puzzles, and saves "Your commands" as the file of a puzzle. Only "make exercise N=5" checks that file.
 
-import { storage } from '../../net/storage.mjs';
-import { capitalize } from '../../view/cluster/figure.mjs';
-import { button } from '../../view/controls.mjs';
-import { showDialog } from '../../view/dialogs.mjs';
-import { h } from '../../view/dom.mjs';
+import { storage } from '../../web/net/storage.mjs';
+import { capitalize } from '../../web/view/cluster/figure.mjs';
+import { button } from '../../web/view/controls.mjs';
+import { showDialog } from '../../web/view/dialogs.mjs';
+import { h } from '../../web/view/dom.mjs';
 
-/** @import { App } from '../../app.mjs' */
-/** @import { Child } from '../../view/dom.mjs' */
+/** @import { App } from '../../web/app.mjs' */
+/** @import { Child } from '../../web/view/dom.mjs' */
 
 /** @typedef {{name: string, goal: string, question: string, file: string, empty: string}} Puzzle `empty` is the text of its empty file. */
 

@@ -1,14 +1,14 @@
 // The bar above the web UI. It says where the nodes run, and whether the computer keeps up with them.
 
-import { sleep } from '../../net/api.mjs';
-import { button } from '../../view/controls.mjs';
-import { showDialog } from '../../view/dialogs.mjs';
-import { h, render } from '../../view/dom.mjs';
+import { sleep } from '../../web/net/api.mjs';
+import { button } from '../../web/view/controls.mjs';
+import { showDialog } from '../../web/view/dialogs.mjs';
+import { h, render } from '../../web/view/dom.mjs';
 import { nodesThatAre, send } from './connection.mjs';
 import { puzzleRow } from './puzzles.mjs';
 import { externalLink } from './tour.mjs';
 
-/** @import { App } from '../../app.mjs' */
+/** @import { App } from '../../web/app.mjs' */
 /** @import { Terminal } from './terminal.mjs' */
 
 /** @typedef {{repository: string, manual: string}} Links Both are empty if the build was not given the repository. */
