@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"leasehold/internal/puzzletext"
+	"leasehold/grading/exercise/raftpuzzles"
 	"leasehold/web"
 )
 
@@ -135,13 +135,13 @@ func (site files) addPage(repository string) error {
 
 // readPuzzles returns the Raft puzzles in the form that site/puzzles.mjs describes.
 func readPuzzles() (puzzles []map[string]string, _ error) {
-	for i, text := range puzzletext.All {
-		file := fmt.Sprintf("%d-%s.txt", i+1, text.Name)
+	for i, p := range raftpuzzles.Puzzles {
+		file := fmt.Sprintf("%d-%s.txt", i+1, p.Name)
 		empty, err := os.ReadFile(filepath.Join(puzzlesDir, file))
 		if err != nil {
 			return nil, err
 		}
-		puzzles = append(puzzles, map[string]string{"name": text.Name, "goal": text.Goal, "question": text.Question, "file": file, "empty": string(empty)})
+		puzzles = append(puzzles, map[string]string{"name": p.Name, "goal": p.About, "question": p.Question, "file": file, "empty": string(empty)})
 	}
 	return puzzles, nil
 }

@@ -17,7 +17,6 @@ import (
 	"strings"
 
 	"leasehold/grading/exercise"
-	"leasehold/internal/puzzletext"
 )
 
 // Exercise is exercise 5.
@@ -32,42 +31,57 @@ var Exercise = exercise.Exercise{
 	Answer:      answer,
 }
 
-type puzzle struct {
-	puzzletext.Text
+// Puzzle is one stage of the exercise. The playground shows its exported fields.
+type Puzzle struct {
+	Name     string
+	About    string // the goal, as a clause in lower case
+	Question string
+
 	goal goal
 	// atEnd requires the goal to hold after the last command. Other goals may hold after any command.
 	atEnd bool
 	hint  string
 }
 
-var puzzles = []puzzle{
+// Puzzles lists the puzzles in the order of their numbers.
+var Puzzles = []Puzzle{
 	{
-		Text: puzzletext.TwoLeaders,
-		goal: twoLeaders,
-		hint: "A leader steps down when it learns of a higher term. Keep that news from it, and let it continue to run.",
+		Name:     "two-leaders",
+		About:    "two nodes believe at the same time that they lead",
+		Question: "Which rule keeps the two leaders from granting the same lease?",
+		goal:     twoLeaders,
+		hint:     "A leader steps down when it learns of a higher term. Keep that news from it, and let it continue to run.",
 	},
 	{
-		Text:  puzzletext.Unknown,
-		goal:  unknownButGranted,
-		atEnd: true,
+		Name:     "unknown",
+		About:    "a client is told that the outcome is unknown, and holds the lease in the end",
+		Question: "Which rule keeps a later leader from undoing this grant?",
+		goal:     unknownButGranted,
+		atEnd:    true,
 		hint: "A leader responds with 504 if it cannot commit an entry in time, but it keeps the entry. " +
 			"Let the entry reach a majority after the response, before another leader overwrites it.",
 	},
 	{
-		Text: puzzletext.ThreeTerms,
-		goal: threeEntries,
+		Name:     "three-terms",
+		About:    "three nodes have three different entries at one index",
+		Question: "Which rule keeps the nodes from applying different commands at this index?",
+		goal:     threeEntries,
 		hint: "Each new leader appends entries without any client. A limit that you set before its election " +
 			"keeps those entries in its own log.",
 	},
 	{
-		Text: puzzletext.LostEntry,
-		goal: lostEntry,
+		Name:     "lost-entry",
+		About:    "an entry that four of the five nodes have stored disappears",
+		Question: "Which rule keeps a leader from telling a client that such an entry is committed?",
+		goal:     lostEntry,
 		hint: "Follow Figure 8 of the paper. A leader must copy an entry of an earlier term, but none of its own term, " +
 			"while the fifth node has an entry of a term between those two.",
 	},
 	{
-		Text: puzzletext.ShortestLog,
-		goal: shortestLogWins,
+		Name:     "shortest-log",
+		About:    "the node with the shortest log wins an election",
+		Question: "Which rule ensures that the winner has every committed entry, although its log is the shortest?",
+		goal:     shortestLogWins,
 		hint: "A voter compares the terms of the last entries first, and the lengths only if those terms are equal. " +
 			"Start from the previous puzzle, and give the first leader more entries to copy.",
 	},
@@ -88,10 +102,10 @@ func control(ctx context.Context, job *exercise.Job, _ exercise.Stage) error {
 }
 
 func stages() (all []exercise.Stage) {
-	for _, p := range puzzles {
+	for _, p := range Puzzles {
 		all = append(all, exercise.Stage{
 			Name:  p.Name,
-			About: p.Goal,
+			About: p.About,
 			Check: p.check,
 			Limit: maxCommands * 2 * responseTimeout,
 		})
@@ -103,7 +117,7 @@ func stages() (all []exercise.Stage) {
 // something. Of several such files, it can choose only the file with the original name, and it returns an
 // error even then.
 func findFile(dir, puzzleName string) (string, error) {
-	number := 1 + slices.IndexFunc(puzzles, func(p puzzle) bool { return p.Name == puzzleName })
+	number := 1 + slices.IndexFunc(Puzzles, func(p Puzzle) bool { return p.Name == puzzleName })
 	original := fmt.Sprintf("%d-%s.txt", number, puzzleName)
 	entries, _ := os.ReadDir(dir) // an unreadable directory has no files
 	var found []string
@@ -135,7 +149,7 @@ func answer(dir, puzzleName string) (string, error) {
 }
 
 // check replays the attempts in a file until one has not failed.
-func (p puzzle) check(ctx context.Context, job *exercise.Job) error {
+func (p Puzzle) check(ctx context.Context, job *exercise.Job) error {
 	file, err := findFile(job.Dir, p.Name)
 	if file == "" {
 		return &exercise.Failure{Explanation: err.Error() + ".", Proven: true}
@@ -164,7 +178,7 @@ func (p puzzle) check(ctx context.Context, job *exercise.Job) error {
 
 // checkAttempt replays commands on a new cluster. A replay that has missed its goal on a stalled machine gives
 // no verdict, because a request may then have timed out, or a command may have overtaken a message.
-func (p puzzle) checkAttempt(ctx context.Context, job *exercise.Job, file string, s solution) error {
+func (p Puzzle) checkAttempt(ctx context.Context, job *exercise.Job, file string, s solution) error {
 	r, err := startReplay(ctx, job)
 	if err != nil {
 		return err
@@ -204,7 +218,7 @@ func (p puzzle) checkAttempt(ctx context.Context, job *exercise.Job, file string
 }
 
 // play performs commands until the goal is reached. It returns the first command that the cluster has refused.
-func (p puzzle) play(r *replay, commands []command) (firstRefused, err error) {
+func (p Puzzle) play(r *replay, commands []command) (firstRefused, err error) {
 	var refused error
 	for _, c := range commands {
 		if reached, _ := p.goal(r.history); reached && !p.atEnd {
