@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,8 +11,7 @@ import (
 )
 
 // Each case is a small module. A line that breaks a rule ends with the comment "// want RULE", and
-// all other lines must pass. The rule "arrows" checks imports: an arrow is an allowed import from
-// one package to another.
+// all other lines must pass. The rule "arrows" checks imports.
 var cases = []struct {
 	name  string
 	files map[string]string
@@ -30,13 +30,23 @@ var cases = []struct {
 		"client/a.go":              "package client\n\nimport (\n\t_ \"leasehold/httpapi/wire\"\n\t_ \"leasehold/lease\"\n)\n",
 	}},
 	{"an import of a higher layer", map[string]string{
-		"lease/a.go": "package lease\n\nimport _ \"leasehold/fsm\" // want arrows\n",
-		"fsm/a.go":   "package fsm\n",
+		"lease/a.go":       "package lease\n\nimport _ \"leasehold/fsm\" // want arrows\n",
+		"cluster/new/a.go": "package new\n\nimport _ \"leasehold/httpapi/wire\" // want arrows\n",
+		"grading/new/a.go": "package new\n\nimport _ \"leasehold/httpapi/wire\"\nimport _ \"leasehold/grading/grade\"\n",
 	}},
-	{"an import of an unrelated package", map[string]string{
-		"client/a.go":    "package client\n\nimport _ \"leasehold/transport\" // want arrows\n",
-		"transport/a.go": "package transport\n\nimport _ \"leasehold/lease\" // want arrows\n",
-		"lease/a.go":     "package lease\n",
+	{"imports in internal", map[string]string{
+		"internal/new/a.go": "package new\n\nimport _ \"leasehold/internal/plain\"\nimport _ \"leasehold/lease\" // want arrows\n",
+	}},
+	{"an import within a layer", map[string]string{
+		"bench/a.go": "package bench\n\nimport _ \"leasehold/torture\" // want arrows\n",
+	}},
+	{"a helper in a restricted package", map[string]string{
+		"lease/a.go":           "package lease\n\nimport _ \"leasehold/internal/boottime\" // want arrows\n",
+		"internal/redact/a.go": "package redact\n\nimport _ \"leasehold/internal/process\" // want arrows\n",
+	}},
+	{"the server in the client's directory", map[string]string{
+		"client/a.go":              "package client\n\nimport _ \"leasehold/transport\" // want arrows\n",
+		"client/localcluster/a.go": "package localcluster\n\nimport _ \"leasehold/transport\"\n",
 	}},
 	{"an import in a file for another system", map[string]string{
 		"fsm/a.go":       "package fsm\n",
@@ -67,7 +77,7 @@ var cases = []struct {
 		"cli/a.go":                 "package cli\n\nimport _ \"leasehold/cluster/clustertest\" // want arrows\n",
 		"cluster/clustertest/a.go": "package clustertest\n",
 	}},
-	{"a package without import rules", map[string]string{
+	{"a directory without a layer", map[string]string{
 		"helpers/a.go": "package helpers // want arrows\n",
 	}},
 	{"the clock in the state machine", map[string]string{
@@ -205,14 +215,15 @@ func TestLint_Syntax(t *testing.T) {
 	}
 }
 
-// Every package that the arrows table allows as an import must have its own entry in the table.
-// Otherwise a misspelled name would forbid a valid import without an explanation.
-func TestArrows_Known(t *testing.T) {
-	for from, ends := range arrows {
-		for _, to := range ends {
-			if _, known := arrows[to]; !known {
-				t.Errorf("the arrow %s → %s leads to a package without arrows", from, to)
-			}
+// After a package has moved, a rule that still has its old path would check nothing.
+func TestArrows_NameExistingDirectories(t *testing.T) {
+	names := slices.Concat(slices.Concat(layers...), forTests, libraries)
+	for from := range arrows {
+		names = append(names, reachable(from)...)
+	}
+	for _, name := range names {
+		if _, err := os.Stat("../../" + name); err != nil && name != "main" {
+			t.Errorf("arrows.go names %s: %v", name, err)
 		}
 	}
 }
