@@ -8,6 +8,4 @@
 // worker starts an operation when its previous operation has finished.
 //
 // Start reading at [Run] in run.go.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package bench

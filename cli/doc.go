@@ -1,7 +1,8 @@
 // Package cli implements the leasehold command line. It parses flags, calls package client, and
 // prints tables or JSON. Each top-level command is defined in a file that is named after it, and is
 // listed in program.commands. Start reading at get.go, which is a short model for a new command. The
-// packages under internal implement the larger commands for labs, exercises and conformance tests.
+// packages under internal implement the larger commands for labs. The checks of exercises are in the
+// directory grading, and the conformance suite is in client/conformance.
 //
 //	Main ──▶ program.run ──▶ interspersed ──▶ urfave/cli ──▶ the command's action
 //

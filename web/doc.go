@@ -14,6 +14,4 @@
 //
 // Lease names, holders and values are untrusted text. view/dom.mjs inserts all strings as text
 // nodes, never as HTML.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package web

@@ -6,6 +6,4 @@
 // A [Lease] is the object that the server sends, a [Body] contains the fields that the server reads
 // from a request, and a [Status] is an error response. The HTTP handlers are in
 // httpapi/internal/kubeapi.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package kube

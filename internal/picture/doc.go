@@ -2,6 +2,4 @@
 //
 // Start reading at [Canvas], which stacks horizontal lanes and places shapes in them by time. Every
 // shape has a CSS class, so the document that displays the picture chooses the colors.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package picture

@@ -4,6 +4,4 @@
 //
 // The files are polled once per second, which is fast enough for a manual change. File system
 // notifications would miss changes that arrive through a mount, as they do in containers.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package reload

@@ -7,6 +7,4 @@
 // encoding/json is too lenient for this purpose: it matches names case-insensitively, keeps the
 // last of two duplicate fields, and accepts null for any value as well as invalid UTF-8. It has no
 // options to reject these, and a second pass to find them would cost more than this decoder.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package strictjson

@@ -4,6 +4,4 @@
 // Until a program subscribes to SIGQUIT, the Go runtime responds to that signal by printing all
 // goroutines and exiting with code 2. This package subscribes in its init function. It imports very
 // little, so it is initialized before most other packages.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package quit

@@ -22,6 +22,4 @@
 // role sleeps. The timers of package client keep running. A pause therefore tests two things: that
 // the client considers a lease lost before the server expires it, and how the cluster and the
 // registers treat a holder that resumes too late.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package work

@@ -1,5 +1,3 @@
 // Package conntest provides test assertions for a net.Conn. A test typically calls [Send] on one
 // end of a connection, and then [WantText], [WantSilence] or [WantEnd] on the other end.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package conntest

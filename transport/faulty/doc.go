@@ -14,6 +14,4 @@
 // Faults select peers by node ID, which a peer sends in its Hello. Until a dialed peer has
 // responded, its ID is looked up by address, in earlier Hellos or in the list of initial members.
 // All HTTP clients share the ID faults.Clients.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package faulty

@@ -12,6 +12,4 @@
 // All times are milliseconds since the start of the story, measured on the monotonic clock that the
 // processes of one machine share. Log events carry wall times, so the cluster must run on the same
 // machine as the holders.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package timeline

@@ -24,6 +24,4 @@
 // only the tail has buffers in memory (writers.go).
 //
 // Start with [Open] and [Log] in log.go.
-//
-// This package is importable only for historical reasons, and is not meant for other programs.
 package segments
