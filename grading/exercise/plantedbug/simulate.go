@@ -113,9 +113,10 @@ func finish(job *exercise.Job, stage string, files map[string][]byte, failure *e
 	if failure == nil {
 		return nil
 	}
+	// An ignored file also differs if the repository has changed, so the message does not say who changed it.
 	if used, ignored := changes(job); len(used) == 0 && len(ignored) > 0 {
-		failure.Explanation += fmt.Sprintf(" You have changed only files that the check does not use, such as %s. "+
-			"It brings its own tests and its own checker, so the fix must be in the code of lease or cluster/expiry.", ignored[0])
+		failure.Explanation += fmt.Sprintf(" You have not changed the code of lease or cluster/expiry, where the fix must be. "+
+			"The check ignores other files, such as %s, because it brings its own tests and its own checker.", ignored[0])
 	}
 	if job.IsDefault && files["log.txt"] != nil {
 		failure.Explanation += fmt.Sprintf(" The directory %s has the whole log of this run (log.txt), "+
