@@ -24,7 +24,7 @@ check: RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env 
 
 # `make test` leaves out these packages and the examples, because they are slow or test only the
 # project's tools. `make check` tests all packages.
-NOT_QUICK = ./bench ./cli/internal/... ./client/conformance ./client/internal/... ./grading/... ./scripts/... ./torture/...
+NOT_QUICK = ./bench ./cli/internal/clusterctl ./cli/internal/stopwatch ./client/conformance ./client/internal/... ./grading/... ./scripts/... ./torture/...
 
 # `make test` includes these two packages nevertheless. They patch the source code as text, so any change
 # can break them.

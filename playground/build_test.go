@@ -45,7 +45,7 @@ func TestRepository_MustBeAPublicWebAddress(t *testing.T) {
 func TestWrite_MovesAllFilesIfOneChanges(t *testing.T) {
 	scriptOf := func(program string) string {
 		dir := t.TempDir()
-		site := files{"index.html": []byte(`src="web/start.js"`), "web/start.js": nil, programFile: []byte(program)}
+		site := files{"index.html": []byte(`src="playground/site/start.js"`), siteDir + "/start.js": nil, programFile: []byte(program)}
 		if err := site.write(dir); err != nil {
 			t.Fatal(err)
 		}
