@@ -220,7 +220,7 @@ swarm: ## search for safety and liveness bugs in Raft (SEEDS=2000)
 
 mutants: ## check that the tests catch deliberate bugs (30 minutes)
 	@echo 'Building and simulating each mutant in turn. This takes about 30 minutes.'
-	go test ./torture/mutants -run AreCaught -hunt all -timeout 2h -v | grep --line-buffered -v '^=== RUN'
+	bash -o pipefail -c "go test ./torture/mutants -run AreCaught -hunt all -timeout 2h -v | grep --line-buffered -v '^=== RUN'"
 
 torture: build ## run every fault set on 3 and 5 real nodes (27 minutes)
 	scripts/torture.sh

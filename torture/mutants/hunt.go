@@ -135,7 +135,8 @@ func (h Hunt) search(ctx context.Context, m Mutant) (k Kill, err error) {
 	return k, cmp.Or(err, ctx.Err())
 }
 
-var logEntry = regexp.MustCompile(`(?m)^\s+[0-9]+ lease\.`)
+// logEntry matches a line that shortestLog.Fatalf prints in lease/search_test.go.
+var logEntry = regexp.MustCompile(`(?m)^\s+search_test\.go:[0-9]+: entry [0-9]+: `)
 
 // exhaust runs the exhaustive search of the lease table, and counts the entries of the log that it prints.
 func (h Hunt) exhaust(ctx context.Context, m Mutant) (k Kill, err error) {

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	hunted = flag.String("hunt", "M4,M5,M8,M11,M13,M16", "comma-separated IDs of the mutants to test, or \"all\"")
+	hunted = flag.String("hunt", "M4,M5,M8,M11,M13,M16,M51", "comma-separated IDs of the mutants to test, or \"all\"")
 	seeds  = flag.Int("seeds", 20, "maximum number of seeds for each mutant")
 )
 
