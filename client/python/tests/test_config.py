@@ -67,10 +67,11 @@ def test_key_needs_tls_or_loopback_or_an_explicit_scheme(servers, has_ca, refusa
             leasehold.Client(servers, key="secret", ssl_context=context)
 
 
+@pytest.mark.parametrize("key", ["app.SECRETSECRETSECRETSECRET22", "app.SECRETSECRETSECRETSECRETSECRET22"])
 @pytest.mark.parametrize("argument", ["servers", "ca"])
-def test_misplaced_key_is_not_shown(argument):
+def test_misplaced_key_is_not_shown(argument, key):
     with pytest.raises(leasehold.InvalidArgument) as raised:
-        leasehold.Client(**{argument: "app.SECRETSECRETSECRETSECRET22"})
+        leasehold.Client(**{argument: key})
     assert "SECRET" not in str(raised.value)
 
 

@@ -23,7 +23,7 @@ export interface Config {
 
 function invalid(message: string): InvalidArgument {
   // The message may quote an API key that was given in the place of another argument.
-  const redacted = message.replace(/\.[A-Z2-7]{26}\b/g, ".[redacted]");
+  const redacted = message.replace(/\.[A-Z2-7]{26,}\b/g, ".[redacted]");
   return new InvalidArgument("invalid_argument", redacted);
 }
 

@@ -39,10 +39,12 @@ test("a key needs TLS, loopback or an explicit scheme", () => {
 });
 
 test("a key in the place of a file name is not shown", () => {
-  assert.throws(
-    () => readConfig({}, { LEASEHOLD_CA: "app.SECRETSECRETSECRETSECRET22" }),
-    (error) => error instanceof InvalidArgument && !inspect(error).includes("SECRET"),
-  );
+  for (const key of ["app.SECRETSECRETSECRETSECRET22", "app.SECRETSECRETSECRETSECRETSECRET22"]) {
+    assert.throws(
+      () => readConfig({}, { LEASEHOLD_CA: key }),
+      (error) => error instanceof InvalidArgument && !inspect(error).includes("SECRET"),
+    );
+  }
 });
 
 test("an invalid configuration is rejected without quoting secrets", () => {

@@ -158,7 +158,7 @@ def _is_loopback(url: str) -> bool:
 
 def _redacted(message: str) -> str:
     """Hide the random part of an API key that was given in the place of another argument."""
-    return re.sub(r"\.[A-Z2-7]{26}\b", ".[redacted]", message)
+    return re.sub(r"\.[A-Z2-7]{26,}\b", ".[redacted]", message)
 
 
 def parse_server(address: str, default_scheme: str = "http") -> str | None:
