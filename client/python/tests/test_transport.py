@@ -7,12 +7,14 @@ import subprocess
 import sys
 import threading
 from contextlib import asynccontextmanager, closing
+from unittest.mock import AsyncMock
 
 import pytest
 from conftest import BINARY, PATIENCE, in_asyncio, serve
 
 import leasehold
 from leasehold.config import configure
+from leasehold.resolver import Resolver
 from leasehold.transport import URL, Failure, Transport
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
@@ -176,6 +178,23 @@ def test_each_address_of_a_name_is_a_server(node, monkeypatch, name):
         name_server(monkeypatch, lambda: [frozen.getsockname(), socket_address(node)])
         with leasehold.Client("nodes.test:1", timeout=PATIENCE) as client:
             assert client.get(name).state == "free"
+
+
+@in_asyncio
+async def test_localhost_has_only_its_loopback_addresses(monkeypatch: pytest.MonkeyPatch) -> None:
+    name_server(monkeypatch, lambda: [("192.0.2.1", 1), ("127.0.0.1", 1), ("2001:db8::1", 1), ("::1", 1)])
+    addresses = await Resolver().resolve("http://localhost:1")
+    assert [address[4][0] for address in addresses] == ["127.0.0.1", "::1"]
+
+
+@in_asyncio
+async def test_localhost_without_a_loopback_address_is_not_dialed(monkeypatch: pytest.MonkeyPatch) -> None:
+    name_server(monkeypatch, lambda: [("192.0.2.1", 1)])
+    monkeypatch.setattr(asyncio.get_running_loop(), "sock_connect", connect := AsyncMock(side_effect=OSError))
+    with closing(Transport(configure("127.0.0.1:1"))) as transport:  # localhost may come from a redirect
+        with pytest.raises(Failure, match=r"localhost resolves to 192\.0\.2\.1, which is not a loopback address"):
+            await fetch(transport, "http://localhost:1")
+        connect.assert_not_called()
 
 
 @pytest.fixture(scope="module")

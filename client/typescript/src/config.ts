@@ -5,11 +5,11 @@ import { randomBytes, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { InvalidArgument } from "./errors.js";
+import { isLoopback } from "./resolver.js";
 import { SHARED, splitSlot } from "./slots.js";
 import type { AcquireOptions, ClientOptions } from "./types.js";
 
 const DEFAULT_SERVERS = "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003";
-const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 
 export interface Config {
   /** The origins of the nodes, such as `http://127.0.0.1:8001`. */
@@ -72,7 +72,7 @@ function parseServers(
       // The entry is not quoted, because it may contain a password or a misplaced key.
       throw invalid(`server ${i + 1} must be host:port, http://host:port or https://host:port`);
     }
-    if (hasKey && url.protocol === "http:" && !LOOPBACK.test(url.hostname)) {
+    if (hasKey && url.protocol === "http:" && !isLoopback(url.hostname)) {
       const problem = `the API key would be sent to ${url.host} without TLS`;
       const remedy = hasTls
         ? "remove http:// from the address, or set no CA"

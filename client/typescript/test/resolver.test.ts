@@ -93,3 +93,20 @@ test("a remembered address is replaced while its connection is late", async (t) 
   assert.equal(await world.settle(attempt()), "ok");
   assert.deepEqual(dials.slice(1), [`${V4} after 0`, `${V6} after 0`]);
 });
+
+test("localhost has only its loopback addresses", async (t) => {
+  new World(t).lookUp = () => Promise.resolve([V4, "127.0.0.1", V6, "::1"]);
+  const { firstLookups } = new Resolver(["http://localhost:1"]);
+  assert.deepEqual(await Promise.all(firstLookups), [["127.0.0.1", "::1"]]);
+});
+
+test("localhost without a loopback address is not dialed", async (t) => {
+  new World(t).lookUp = () => Promise.resolve([V4]);
+  // The name is not listed, as if it came from a redirect.
+  const lookUp = new Resolver([SERVER]).lookupFor("http://localhost:1", t.signal);
+  const error = await new Promise((resolve) => lookUp("localhost", {}, resolve));
+  assert.match(
+    String(error),
+    /localhost resolves to 192\.0\.2\.1, which is not a loopback address/,
+  );
+});

@@ -5,6 +5,7 @@ Each address of a name is a server of its own, and is written as in `http://name
 
 import asyncio
 import encodings.idna  # noqa: F401 (a child that is forked during a lazy import would inherit that module's lock)
+import ipaddress
 import math
 import socket
 import threading
@@ -49,6 +50,8 @@ class Resolver:
         with suppress(socket.gaierror, UnicodeError):
             self._addresses[name] = look_up(flags=socket.AI_NUMERICHOST)
             return list(self._addresses[name])
+        if url.hostname == "localhost":
+            look_up = partial(_look_up_loopback, look_up)
         lookup = self._lookups.get(name) or self._start(name, look_up)
         await first_of([lookup], now() + REFRESH_WAIT if self.knows(name) else math.inf)
         if not self.knows(name):
@@ -75,3 +78,11 @@ class Resolver:
 
         threading.Thread(target=run, name="leasehold-resolver", daemon=True).start()
         return self._lookups.setdefault(name, loop.create_future())
+
+
+def _look_up_loopback(look_up: partial[Any]) -> list[Any]:
+    """Look up localhost. If the hosts file lacks that name, a name server may give it to another machine."""
+    found = look_up()
+    if loopback := [address for address in found if ipaddress.ip_address(address[4][0]).is_loopback]:
+        return loopback
+    raise Failure(f"localhost resolves to {found[0][4][0]}, which is not a loopback address; use 127.0.0.1")
