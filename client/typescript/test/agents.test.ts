@@ -102,6 +102,79 @@ for (const [name, library] of Object.entries(libraries)) {
   });
 }
 
+for (const [name, library] of Object.entries(libraries)) {
+  test(`a key reaches a server on loopback under ${name}`, limit, async (t) => {
+    replaceAgent(t, http, library);
+    resolveTo(t, "127.0.0.1");
+    const port = await listen(t, http, respondFree);
+    const client = connect(t, { servers: `localhost:${port}`, key: "secret" });
+    assert.equal((await client.get("job")).state, "free");
+  });
+}
+
+type Send = (
+  request: http.ClientRequest,
+  dial: () => net.Socket,
+) => net.Socket | Promise<net.Socket>;
+
+/** Each function returns the socket on which an agent sends a request to a proxy. */
+const proxyAgents: Record<string, Send> = {
+  "an HTTP proxy": (request, dial) => {
+    request.path = `http://${String(request.getHeader("host"))}${request.path}`;
+    return dial();
+  },
+  "a tunnel that is still connecting": (_, dial) => dial(),
+  "a tunnel that is open": async (_, dial) => {
+    const socket = dial();
+    await once(socket, "connect");
+    return socket;
+  },
+};
+
+/** Sends all requests to a proxy that responds like a node, and returns the keys that it reads. */
+async function divert(t: TestContext, protocol: Protocol, send: Send): Promise<unknown[]> {
+  const keys: unknown[] = [];
+  const port = await listen(t, protocol, (request, response) => {
+    keys.push(request.headers["x-leasehold-key"]);
+    respondFree(request, response);
+  });
+  const target = { host: "127.0.0.1", port, ca };
+  const dial = () => (protocol === https ? nodeTls.connect(target) : net.connect(target));
+  async function addRequest(request: http.ClientRequest) {
+    request.onSocket(await send(request, dial));
+  }
+  replaceAgent(t, protocol, () => Object.assign(new protocol.Agent(), { addRequest }));
+  return keys;
+}
+
+for (const [name, send] of Object.entries(proxyAgents)) {
+  test(`a key for loopback is not sent through ${name}`, limit, async (t) => {
+    const keys = await divert(t, http, send);
+    for (const server of ["http://127.0.0.1:1", "http://localhost:1", "http://[::1]:1"]) {
+      const transport = new Transport("secret", undefined, new Resolver([server]));
+      await assert.rejects(transport.send(server, { path: "/v1/acquire", body: {} }, t.signal), {
+        message: /GLOBAL_AGENT_NO_PROXY/,
+        mayHaveArrived: false,
+      });
+    }
+    // The proxy responds to this call after it has read what the earlier connections have sent.
+    await connect(t, { servers: "127.0.0.1:1", key: "" }).get("job");
+    assert.deepEqual(keys, [undefined]);
+  });
+
+  for (const [protocol, servers] of [
+    [https, "https://127.0.0.1:1"],
+    [http, "http://node.test:1"],
+  ] as const) {
+    test(`a key for ${servers} is sent through ${name}`, limit, async (t) => {
+      resolveTo(t, "127.0.0.1");
+      const keys = await divert(t, protocol, send);
+      await connect(t, { servers, key: "secret" }).get("job");
+      assert.deepEqual(keys, ["secret"]);
+    });
+  }
+}
+
 // Node.js pools the socket of a request that is aborted in the tick in which it began.
 test("an early abort leaves no socket in the pool that never connects", limit, async (t) => {
   replaceAgent(t, http);
