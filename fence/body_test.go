@@ -20,7 +20,7 @@ import (
 func TestMiddleware_PausedClientDoesNotBlockANewerHolder(t *testing.T) {
 	entered := make(chan struct{}, 1)
 	overtaken := make(chan error, 1)
-	server := httptest.NewServer(wrap(t, fence.DefaultConfig(), func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(wrap(t, inMemory(), func(w http.ResponseWriter, r *http.Request) {
 		entered <- struct{}{}
 		if _, err := io.ReadAll(r.Body); err != nil {
 			<-r.Context().Done() // reads fail a moment before the context ends
@@ -74,7 +74,7 @@ func TestMiddleware_Overtaken_KeepsTheConnectionUsable(t *testing.T) {
 
 func sameConnection(t *testing.T, read func(io.ReadCloser), framing string) {
 	entered := make(chan struct{}, 1)
-	config := fence.DefaultConfig()
+	config := inMemory()
 	config.AllowMissing = true
 	server := httptest.NewServer(wrap(t, config, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(fence.TokenHeader) == "33" {
@@ -119,7 +119,7 @@ func sameConnection(t *testing.T, read func(io.ReadCloser), framing string) {
 // connection must not be reused, because its next request would have a cancelled context.
 func TestMiddleware_OvertakenWhileResponding_DoesNotAffectTheNextRequest(t *testing.T) {
 	entered := make(chan struct{}, 1)
-	config := fence.DefaultConfig()
+	config := inMemory()
 	server := httptest.NewServer(wrap(t, config, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(fence.TokenHeader) == "33" {
 			if err := http.NewResponseController(w).Flush(); err != nil {

@@ -15,7 +15,7 @@
 //   - A token is the fencing token of a grant.
 //   - The mark (high-water mark) of a resource is the highest token that it has seen.
 //   - A token is stale if it is lower than the mark. An older write is a write with a lower token.
-//   - A [Guard] keeps the marks of many resources in memory.
+//   - A [Guard] keeps the marks of many resources.
 //
 // # Checking before writing is not enough
 //
@@ -50,10 +50,8 @@
 // overwrites the update. So pass a holder's reads through [Guard.Do] or [Middleware] too. Everything
 // that this package says about a write also applies to such a read.
 //
-// A Guard loses its marks when the process exits, and then accepts any token as the first token of
-// a resource. If the data outlives the process, store the token durably before each read or write,
-// inside the function or handler, and even if the data does not exist yet. At startup, pass the
-// stored tokens to [Guard.Check]. docs/use/fencing.md has the full rule and a recipe.
+// A mark must also last as long as the data, or a restart would let the former holder write again. A
+// Guard therefore stores each new token with [Guard.SaveMark] before the read or write begins.
 //
 // # Limitations
 //

@@ -17,9 +17,11 @@ var (
 	ErrToken = errors.New("not a fencing token")
 	// ErrFull means that the resource is new and the guard has reached [Guard.MaxResources].
 	ErrFull = errors.New("too many resources")
-	// ErrBusy means that the wait ended before the writes with older tokens had finished. The write
-	// was not started.
+	// ErrBusy means that the wait ended before the writes with older tokens had finished, or before
+	// an earlier call of [Guard.SaveMark] had returned. The write was not started.
 	ErrBusy = errors.New("an older write is still in progress")
+
+	errStorage = errors.New("the storage of the marks has failed")
 )
 
 // StaleError reports a token that is lower than the highest token the resource has seen.

@@ -6,26 +6,25 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"sync"
 
 	"leasehold/fence"
 )
 
-// Two holders use the same file. Each read and each write includes the holder's token.
+// Two holders use the same variable. Each read and each write includes the holder's token.
 func ExampleGuard() {
-	var guard fence.Guard
+	guard := fence.Guard{InMemory: true} // the report is in memory too
 	ctx := context.Background()
-	file := ""
+	report := ""
 	read := func(token uint64) (text string, err error) {
 		err = guard.Do(ctx, "reports/today", token, func(context.Context) error {
-			text = file
+			text = report
 			return nil
 		})
 		return text, err
 	}
 	write := func(token uint64, text string) error {
 		return guard.Do(ctx, "reports/today", token, func(context.Context) error {
-			file = text // no older write is in progress, and none can start later
+			report = text // no older write is in progress, and none can start later
 			return nil
 		})
 	}
@@ -39,7 +38,7 @@ func ExampleGuard() {
 		fmt.Println("highest token:", stale.Highest)
 	}
 	fmt.Println(write(34, text+" and bob"))
-	fmt.Println(file)
+	fmt.Println(report)
 	// Output:
 	// <nil>
 	// by alice <nil>
@@ -49,40 +48,25 @@ func ExampleGuard() {
 	// by alice and bob
 }
 
-// A guard keeps its marks in memory. After a restart, load each mark from durable storage.
-func ExampleGuard_Check() {
-	stored := uint64(34) // the token stored by the last accepted read or write
-
-	var guard fence.Guard
-	if err := guard.Check("reports/today", stored); err != nil {
-		panic(err)
-	}
-	fmt.Println(guard.Check("reports/today", 33))
-	// Output: stale token: "reports/today" has already seen token 34, which is higher than 33
-}
-
 // This server fences reads and writes, and stores each token before it responds. The middleware wraps
 // the handler instead of the ServeMux, because PathValue works only after the ServeMux has matched the
 // request.
 func ExampleMiddleware() {
-	var disk sync.Map // stands for durable storage; maps the name of a document to its mark
+	disk := map[string]uint64{} // stands for durable storage, which must be safe for concurrent use
 	start := func() http.Handler {
 		config := fence.DefaultConfig()
 		config.Resource = func(r *http.Request) string { return r.PathValue("name") }
-		for name, mark := range disk.Range {
-			if err := config.Guard.Check(name.(string), mark.(uint64)); err != nil {
-				panic(err)
-			}
+		config.Guard.LoadMark = func(name string) (uint64, error) { return disk[name], nil }
+		config.Guard.SaveMark = func(name string, token uint64) error {
+			disk[name] = token
+			return nil
 		}
 		fenced, err := fence.Middleware(config)
 		if err != nil {
 			panic(err)
 		}
 		document := fenced(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if token, ok := fence.TokenFrom(r.Context()); ok {
-				disk.Store(config.Resource(r), token)
-			}
-			// Read or write the document here, and only if the token was stored.
+			// Read or write the document here.
 		}))
 		mux := http.NewServeMux()
 		mux.Handle("GET /documents/{name}", document)

@@ -2,39 +2,60 @@ package fence
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 )
 
-// DefaultMaxResources is the default for [Guard.MaxResources]. That many resources take about 130
+// DefaultMaxResources is the default for [Guard.MaxResources]. That many resources take about 150
 // MB if their names are 30 bytes long.
 const DefaultMaxResources = 1_000_000
 
-// Guard keeps the highest token of each resource in memory. The zero value is ready to use. A Guard
-// is safe for concurrent use and must not be copied.
+// Guard keeps the highest token of each resource. Set either LoadMark and SaveMark, or InMemory, and
+// change no field once the guard is in use. A Guard is safe for concurrent use and must not be copied.
 //
-// A guard never evicts a resource. After an eviction it would accept any token, however old, so
+// A guard never evicts a resource. With InMemory, it would then accept any token, however old, so
 // evicting idle resources would admit exactly those writers that were paused for a long time. When
 // a guard is full, it refuses new resources and continues to serve the known ones.
 type Guard struct {
-	// MaxResources is the maximum number of resources, or 0 for [DefaultMaxResources]. It must not
-	// change once the guard is in use.
+	// LoadMark returns the token that SaveMark has last stored for a resource, or 0 if there is none.
+	LoadMark func(resource string) (uint64, error)
+	// SaveMark replaces the stored token of a resource atomically, and returns nil only when the token
+	// is durable. It must have no effect after it has returned. The guard calls LoadMark and SaveMark
+	// before it accepts a new token, and never concurrently for one resource.
+	SaveMark func(resource string, token uint64) error
+	// InMemory declares that the data is lost when the process exits, so the marks may be lost too.
+	InMemory bool
+	// MaxResources is the maximum number of resources, or 0 for [DefaultMaxResources].
 	MaxResources int
 
 	mu    sync.Mutex // guards the map and the marks in it
 	marks map[string]*mark
 }
 
+// validate returns an error unless the guard says where it keeps its marks.
+func (g *Guard) validate() error {
+	switch {
+	case g.InMemory && (g.LoadMark != nil || g.SaveMark != nil):
+		return errors.New("fence: Guard.InMemory conflicts with LoadMark and SaveMark; unset InMemory to store the marks")
+	case !g.InMemory && (g.LoadMark == nil || g.SaveMark == nil):
+		return errors.New("fence: a restart would lose the marks; set both Guard.LoadMark and Guard.SaveMark, " +
+			"or set Guard.InMemory if a restart also loses the data")
+	}
+	return nil
+}
+
 // Check accepts and records a token that is at least the highest token the resource has seen.
-// Otherwise it returns a [*StaleError]. It can also return [ErrToken] for token 0, and [ErrFull].
+// Otherwise it returns a [*StaleError]. It can also return [ErrToken] for token 0, [ErrFull], an
+// error that wraps the error of LoadMark or SaveMark, or an error about the guard's fields.
 //
 // Check does not wait for older writes and guarantees nothing after it returns. Use it only if the
-// check and the write are atomic, for example because the caller holds a mutex during both, or to
-// load a stored mark at startup. Otherwise use [Guard.Do].
+// check and the write are atomic, for example because the caller holds a mutex during both.
+// Otherwise use [Guard.Do].
 func (g *Guard) Check(resource string, token uint64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	_, err := g.admitLocked(resource, token)
+	_, err := g.admitLocked(context.Background(), resource, token)
 	return err
 }
 
@@ -62,7 +83,7 @@ func (g *Guard) Do(ctx context.Context, resource string, token uint64, write fun
 	return write(running)
 }
 
-// Highest returns the highest token that a resource has seen, or 0 if it has seen none.
+// Highest returns the mark that the guard has in memory for a resource, or 0. It does not call LoadMark.
 func (g *Guard) Highest(resource string) uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -72,11 +93,11 @@ func (g *Guard) Highest(resource string) uint64 {
 	return 0
 }
 
-// Forget removes the mark of a resource and returns true. If a write to the resource is in
+// Forget removes the mark of a resource from memory and returns true. If a write to the resource is in
 // progress, it does nothing and returns false.
 //
-// Afterwards the guard accepts any token for the resource. Forget a resource only if it will never
-// be written again, for example because it was deleted and its name will not be reused.
+// With InMemory, the guard then accepts any token for the resource. In that case, forget a resource only
+// if it will never be written again, for example because it was deleted and its name will not be reused.
 func (g *Guard) Forget(resource string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -88,7 +109,13 @@ func (g *Guard) Forget(resource string) bool {
 }
 
 // admitLocked checks a token against the mark of its resource, and raises the mark to the token.
-func (g *Guard) admitLocked(resource string, token uint64) (*mark, error) {
+// The mark rises only after its save has succeeded, and no token passes during that save. So the saves
+// stay in order, and every accepted token is durable. A save that fails or is interrupted may leave a
+// higher mark in the storage than in memory, which is safe because no write has used that token.
+func (g *Guard) admitLocked(ctx context.Context, resource string, token uint64) (*mark, error) {
+	if err := g.validate(); err != nil {
+		return nil, err
+	}
 	if token == 0 {
 		return nil, fmt.Errorf("%w: 0; tokens begin at 1", ErrToken)
 	}
@@ -107,11 +134,49 @@ func (g *Guard) admitLocked(resource string, token uint64) (*mark, error) {
 		m = new(mark)
 		g.marks[resource] = m
 	}
+	if m.saving != nil {
+		if err := g.waitLocked(ctx, m.saving, resource, token); err != nil {
+			return nil, err
+		}
+		return g.admitLocked(ctx, resource, token) // Forget may have removed m
+	}
 	if token < m.highest {
 		return nil, &StaleError{Resource: resource, Token: token, Highest: m.highest}
 	}
-	m.raise(resource, token)
+	if token > m.highest {
+		m.overtake(resource, token) // first, because an older write may hold a lock that the save needs
+		if err := g.saveLocked(m, resource, token); err != nil {
+			return nil, err
+		}
+		m.highest = token
+	}
 	return m, nil
+}
+
+// saveLocked stores a token unless the storage has a higher token. It unlocks g.mu in the meantime.
+func (g *Guard) saveLocked(m *mark, resource string, token uint64) error {
+	if g.InMemory {
+		return nil
+	}
+	m.saving = make(chan struct{})
+	g.mu.Unlock()
+	defer func() { // runs even if the storage panics
+		g.mu.Lock()
+		close(m.saving)
+		m.saving = nil
+	}()
+	stored, err := g.LoadMark(resource)
+	if err != nil {
+		return fmt.Errorf("%w: load %q: %w", errStorage, resource, err)
+	}
+	if token < stored {
+		return &StaleError{Resource: resource, Token: token, Highest: stored}
+	}
+	// Save an equal token too, because an interrupted save may have written it without a flush.
+	if err := g.SaveMark(resource, token); err != nil {
+		return fmt.Errorf("%w: save %q: %w", errStorage, resource, err)
+	}
+	return nil
 }
 
 // enter checks a token and waits until no write with an older token is in progress. The caller must
@@ -122,7 +187,7 @@ func (g *Guard) enter(ctx context.Context, resource string, token uint64, cancel
 	defer g.mu.Unlock()
 	for {
 		// Repeat the check after each wait, because a newer token may have arrived.
-		m, err := g.admitLocked(resource, token)
+		m, err := g.admitLocked(ctx, resource, token)
 		if err != nil {
 			return nil, err
 		}
@@ -131,19 +196,25 @@ func (g *Guard) enter(ctx context.Context, resource string, token uint64, cancel
 			m.running = append(m.running, o)
 			return func() { g.leave(m, o) }, nil
 		}
-		drained := m.whenDrained()
-		g.mu.Unlock()
-		select {
-		case <-drained:
-		case <-ctx.Done():
-		}
-		g.mu.Lock()
-		// Give up even if the older writes have finished too: the client may no longer be waiting
-		// for the result.
-		if ctx.Err() != nil {
-			return nil, fmt.Errorf("%w: %q, token %d: %w", ErrBusy, resource, token, context.Cause(ctx))
+		if err := g.waitLocked(ctx, m.whenDrained(), resource, token); err != nil {
+			return nil, err
 		}
 	}
+}
+
+// waitLocked unlocks g.mu until done is closed or ctx ends.
+func (g *Guard) waitLocked(ctx context.Context, done <-chan struct{}, resource string, token uint64) error {
+	g.mu.Unlock()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+	g.mu.Lock()
+	// Give up even if done is closed too: the client may no longer be waiting for the result.
+	if ctx.Err() != nil {
+		return fmt.Errorf("%w: %q, token %d: %w", ErrBusy, resource, token, context.Cause(ctx))
+	}
+	return nil
 }
 
 func (g *Guard) leave(m *mark, o *operation) {

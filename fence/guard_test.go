@@ -17,7 +17,7 @@ import (
 // Check accepts a token if and only if it is at least as high as all earlier tokens for the same
 // resource. A refusal contains the token and the highest token.
 func TestGuard_Check_RefusesLowerTokens(t *testing.T) {
-	var g fence.Guard
+	g := fence.Guard{InMemory: true}
 	for _, step := range []struct {
 		resource string
 		token    uint64
@@ -53,7 +53,7 @@ func TestGuard_Check_RefusesLowerTokens(t *testing.T) {
 
 // 0 is the value of a token that was never set, so Check and Do refuse it.
 func TestGuard_RefusesTokenZero(t *testing.T) {
-	var g fence.Guard
+	g := fence.Guard{InMemory: true}
 	if err := g.Check("a", 0); !errors.Is(err, fence.ErrToken) {
 		t.Errorf("Check of 0 = %v, want ErrToken", err)
 	}
@@ -64,7 +64,7 @@ func TestGuard_RefusesTokenZero(t *testing.T) {
 
 // A full guard refuses new resources, and still protects the resources that it knows.
 func TestGuard_MaxResources(t *testing.T) {
-	g := fence.Guard{MaxResources: 2}
+	g := fence.Guard{InMemory: true, MaxResources: 2}
 	for _, resource := range []string{"a", "b"} {
 		if err := g.Check(resource, 7); err != nil {
 			t.Fatal(err)
@@ -86,7 +86,7 @@ func TestGuard_MaxResources(t *testing.T) {
 
 // Forget fails while a write to the resource is in progress. A forgotten resource accepts any token.
 func TestGuard_Forget(t *testing.T) {
-	var g fence.Guard
+	g := fence.Guard{InMemory: true}
 	err := g.Do(t.Context(), "a", 7, func(context.Context) error {
 		if g.Forget("a") {
 			t.Error("Forget = true while a write is in progress")
@@ -109,7 +109,7 @@ func TestGuard_Forget(t *testing.T) {
 // older token can begin.
 func TestGuard_Do_NewerWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g fence.Guard
+		g := fence.Guard{InMemory: true}
 		var wrote []uint64
 		write := func(token uint64) func(context.Context) error {
 			return func(context.Context) error { wrote = append(wrote, token); return nil }
@@ -148,7 +148,7 @@ func TestGuard_Do_NewerWaits(t *testing.T) {
 // A waiting write is refused if a newer token arrives in the meantime, and the newest write then runs.
 func TestGuard_Do_OvertakenWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g fence.Guard
+		g := fence.Guard{InMemory: true}
 		resume := make(chan struct{})
 		errs := make([]error, 3)
 		var all sync.WaitGroup
@@ -174,7 +174,7 @@ func TestGuard_Do_OvertakenWhileWaiting(t *testing.T) {
 // Writes with the same token do not wait for each other.
 func TestGuard_Do_SameTokenDoesNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g fence.Guard
+		g := fence.Guard{InMemory: true}
 		resume := make(chan struct{})
 		var all sync.WaitGroup
 		all.Go(func() { _ = g.Do(t.Context(), "a", 5, func(context.Context) error { <-resume; return nil }) })
@@ -192,7 +192,7 @@ func TestGuard_Do_SameTokenDoesNotWait(t *testing.T) {
 // still remembers the higher token.
 func TestGuard_Do_WaitEndsWithTheContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g fence.Guard
+		g := fence.Guard{InMemory: true}
 		resume := make(chan struct{})
 		var all sync.WaitGroup
 		all.Go(func() { _ = g.Do(t.Context(), "a", 5, func(context.Context) error { <-resume; return nil }) })
@@ -216,7 +216,7 @@ func TestGuard_Do_WaitEndsWithTheContext(t *testing.T) {
 
 // Do returns the error of a write. A write that fails or panics does not block later writes.
 func TestGuard_Do_FailedWriteDoesNotBlock(t *testing.T) {
-	var g fence.Guard
+	g := fence.Guard{InMemory: true}
 	failed := errors.New("disk full")
 	if err := g.Do(t.Context(), "a", 1, func(context.Context) error { return failed }); err != failed {
 		t.Errorf("Do = %v, want %v", err, failed)
@@ -236,7 +236,7 @@ func TestGuard_Do_FailedWriteDoesNotBlock(t *testing.T) {
 // to Check. A write with the same token cancels nothing.
 func TestGuard_Do_NewerTokenCancelsOlderWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g fence.Guard
+		g := fence.Guard{InMemory: true}
 		stop := errors.New("stopped")
 		var all sync.WaitGroup
 		start := time.Now()
@@ -289,7 +289,7 @@ func TestGuard_Do_PreventsStaleWritesUnderConcurrency(t *testing.T) {
 // followed a write with a higher token.
 func compete(t *testing.T, do func(ctx context.Context, g *fence.Guard, resource string, token uint64, write func() error) error) (stale int) {
 	synctest.Test(t, func(t *testing.T) {
-		var g fence.Guard
+		g := fence.Guard{InMemory: true}
 		var mu sync.Mutex // guards written, accepted and refused
 		written := make(map[string][]uint64)
 		accepted, refused := 0, 0

@@ -13,27 +13,25 @@ import (
 // accepted and then overwritten.
 func TestMiddleware_FormerHolderWritesBetweenReadAndWrite(t *testing.T) {
 	for _, test := range []struct {
-		name                          string
-		fenceRead, storeRead, restart bool
-		want                          int // status of the former holder's write
+		name                         string
+		fenceRead, inMemory, restart bool
+		want                         int // status of the former holder's write
 	}{
 		{name: "fenced read", fenceRead: true, want: 412},
-		{name: "restart after a read that stored its token", fenceRead: true, storeRead: true, restart: true, want: 412},
+		{name: "restart after a fenced read", fenceRead: true, restart: true, want: 412},
 		{name: "unfenced read", want: 200},
-		{name: "restart after a read that stored nothing", fenceRead: true, restart: true, want: 200},
+		{name: "restart after a fenced read, marks in memory", fenceRead: true, inMemory: true, restart: true, want: 200},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			value, mark := "initial", uint64(33) // both survive a restart
+			value, marks := "initial", newDisk() // both survive a restart
 			start := func() http.Handler {
 				c := fence.DefaultConfig()
 				c.AllowMissing = !test.fenceRead
-				if err := c.Guard.Check("doc", mark); err != nil {
-					t.Fatal(err)
+				c.Guard = marks.guard()
+				if test.inMemory {
+					c.Guard = &fence.Guard{InMemory: true}
 				}
 				return wrap(t, c, func(w http.ResponseWriter, r *http.Request) {
-					if r.Method == http.MethodPut || test.storeRead {
-						mark, _ = fence.TokenFrom(r.Context())
-					}
 					if r.Method == http.MethodPut {
 						value = r.Header.Get("Value")
 					}

@@ -9,8 +9,9 @@ import (
 type mark struct {
 	highest uint64
 	running []*operation  // writes in progress with the highest token
-	older   int           // number of writes in progress with lower tokens
+	older   int           // number of writes in progress that a higher token has overtaken
 	drained chan struct{} // closed when older drops to 0; nil until a write waits for that
+	saving  chan struct{} // closed when the save in progress ends; nil if there is none
 }
 
 // operation is a write in progress.
@@ -18,20 +19,16 @@ type operation struct {
 	cancel context.CancelCauseFunc
 }
 
-func (m *mark) busy() bool { return len(m.running)+m.older > 0 }
+func (m *mark) busy() bool { return len(m.running)+m.older > 0 || m.saving != nil }
 
-// raise sets the highest token. If the token is new, the running writes become older writes, and
-// their contexts are canceled.
-func (m *mark) raise(resource string, token uint64) {
-	if token == m.highest {
-		return
-	}
+// overtake turns the running writes into older writes and cancels their contexts, because a higher
+// token has arrived.
+func (m *mark) overtake(resource string, token uint64) {
 	for _, o := range m.running {
 		o.cancel(&StaleError{Resource: resource, Token: m.highest, Highest: token})
 	}
 	m.older += len(m.running)
 	m.running = nil
-	m.highest = token
 }
 
 // whenDrained returns a channel that is closed when the last older write finishes.

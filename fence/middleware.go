@@ -40,7 +40,7 @@ type Config struct {
 }
 
 // DefaultConfig returns a Config with a new guard and a MaxWait of 10 seconds. The caller must set
-// Resource.
+// Resource, and either the guard's LoadMark and SaveMark or its InMemory.
 func DefaultConfig() Config {
 	return Config{Guard: new(Guard), MaxWait: 10 * time.Second}
 }
@@ -55,7 +55,7 @@ func (c Config) Validate() error {
 	case c.MaxWait <= 0:
 		return fmt.Errorf("fence: invalid MaxWait %v: must be positive", c.MaxWait)
 	}
-	return nil
+	return c.Guard.validate()
 }
 
 // Middleware returns a wrapper for HTTP handlers that read or write a resource. It gives the same
@@ -86,6 +86,7 @@ func (c Config) Validate() error {
 //	428 token_required       the request has no token
 //	429 too_many_resources   the guard is full; known resources are not affected
 //	503 busy                 an older write did not finish within MaxWait; retry
+//	503 storage_failed       LoadMark or SaveMark returned an error, which is not sent; retry
 //	500 no_resource          Config.Resource returned an empty name
 func Middleware(c Config) (func(http.Handler) http.Handler, error) {
 	if err := c.Validate(); err != nil {
@@ -151,6 +152,9 @@ func (f *fenced) enter(ctx context.Context, resource string, token uint64, cance
 	ctx, done := context.WithTimeout(ctx, f.config.MaxWait)
 	defer done()
 	leave, err = f.config.Guard.enter(ctx, resource, token, cancel)
+	if errors.Is(err, errStorage) {
+		return nil, errStorage // the cause is not for the client, because it may name files or servers
+	}
 	if stale, ok := context.Cause(ctx).(*StaleError); ok && stale.Token == token && errors.Is(err, ErrBusy) {
 		return nil, stale // an outer middleware has ended the wait, and would refuse a retry with this token
 	}

@@ -16,6 +16,13 @@ import (
 	"leasehold/fence"
 )
 
+// inMemory returns a configuration whose guard stores no marks.
+func inMemory() fence.Config {
+	c := fence.DefaultConfig()
+	c.Guard.InMemory = true
+	return c
+}
+
 // wrap returns a handler behind the middleware, with the path as resource.
 func wrap(t *testing.T, c fence.Config, next http.HandlerFunc) http.Handler {
 	t.Helper()
@@ -48,7 +55,7 @@ func echo(w http.ResponseWriter, r *http.Request) {
 func TestMiddleware_ForbidsCaching(t *testing.T) {
 	r, w := httptest.NewRequest(http.MethodGet, "/doc", nil), httptest.NewRecorder()
 	r.Header.Set(fence.TokenHeader, "7")
-	wrap(t, fence.DefaultConfig(), echo).ServeHTTP(w, r)
+	wrap(t, inMemory(), echo).ServeHTTP(w, r)
 	if got := w.Result().Header.Get("Cache-Control"); w.Code != http.StatusOK || got != "no-store" {
 		t.Errorf("a read got the status %d and Cache-Control %q, want 200 and no-store", w.Code, got)
 	}
@@ -57,7 +64,7 @@ func TestMiddleware_ForbidsCaching(t *testing.T) {
 // Each kind of refusal has its own status, code and fields. The handler runs only for an accepted
 // request, and can read its token.
 func TestMiddleware_AcceptsOrRefusesEachRequest(t *testing.T) {
-	c := fence.DefaultConfig()
+	c := inMemory()
 	c.Guard.MaxResources = 1
 	if err := c.Guard.Check("doc", 7); err != nil {
 		t.Fatal(err)
@@ -141,7 +148,7 @@ func TestMiddleware_NewerWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		resume := make(chan struct{})
 		var order []string
-		h := wrap(t, fence.DefaultConfig(), func(_ http.ResponseWriter, r *http.Request) {
+		h := wrap(t, inMemory(), func(_ http.ResponseWriter, r *http.Request) {
 			token := r.Header.Get(fence.TokenHeader)
 			if token == "33" {
 				<-resume
@@ -186,7 +193,7 @@ func TestMiddleware_DisconnectEndsTheWait(t *testing.T) {
 	written := make(chan string, 10)
 	connected, disconnect := context.WithCancel(t.Context())
 	defer disconnect()
-	h := wrap(t, fence.DefaultConfig(), func(_ http.ResponseWriter, r *http.Request) {
+	h := wrap(t, inMemory(), func(_ http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(fence.TokenHeader) == "1" {
 			close(entered)
 			<-r.Context().Done() // the newer request has begun to wait
@@ -245,7 +252,7 @@ func TestMiddleware_DisconnectEndsTheWait(t *testing.T) {
 
 // Middleware rejects an incomplete configuration immediately, instead of failing at the first request.
 func TestConfig_Validate(t *testing.T) {
-	complete := fence.DefaultConfig()
+	complete := inMemory()
 	complete.Resource = func(*http.Request) string { return "a" }
 	for name, change := range map[string]func(*fence.Config){
 		"Guard":    func(c *fence.Config) { c.Guard = nil },

@@ -78,7 +78,7 @@ func TestMiddleware_Nested_NewerTokenFailsTheRead(t *testing.T) {
 	for _, overtaken := range []string{"outer", "inner"} {
 		for _, pause := range []time.Duration{0, time.Second} {
 			synctest.Test(t, func(t *testing.T) {
-				configs := map[string]fence.Config{"outer": fence.DefaultConfig(), "inner": fence.DefaultConfig()}
+				configs := map[string]fence.Config{"outer": inMemory(), "inner": inMemory()}
 				result := make(chan error, 1)
 				inner := wrap(t, configs["inner"], readAfter(pause, result))
 				upload(t, t.Context(), wrap(t, configs["outer"], inner.ServeHTTP))
@@ -94,7 +94,7 @@ func TestMiddleware_Nested_NewerTokenFailsTheRead(t *testing.T) {
 func TestMiddleware_ContextEndsFirst_OnlyANewerTokenFailsTheRead(t *testing.T) {
 	for _, cause := range []error{context.DeadlineExceeded, &fence.StaleError{Resource: "other", Token: 1, Highest: 2}} {
 		synctest.Test(t, func(t *testing.T) {
-			config, result := fence.DefaultConfig(), make(chan error, 1)
+			config, result := inMemory(), make(chan error, 1)
 			ctx, cancel := context.WithCancelCause(t.Context())
 			upload(t, ctx, wrap(t, config, readAfter(0, result)))
 			cancel(cause)
@@ -118,7 +118,7 @@ func TestMiddleware_WaitEnds_IgnoresAnUnrelatedCause(t *testing.T) {
 		&fence.StaleError{Resource: "bucket", Token: 33, Highest: 34}: `"stale_token"`,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			config := fence.DefaultConfig()
+			config := inMemory()
 			go func() {
 				_ = config.Guard.Do(t.Context(), "doc", 32, func(context.Context) error {
 					<-t.Context().Done()

@@ -35,6 +35,7 @@ var problemTable = []struct {
 	advice string
 }{
 	{ErrBusy, http.StatusServiceUnavailable, "busy", "nothing was written; retry the request"},
+	{errStorage, http.StatusServiceUnavailable, "storage_failed", "nothing was written; retry the request"},
 	{ErrToken, http.StatusBadRequest, "invalid_argument", ""},
 	{ErrStale, http.StatusPreconditionFailed, "stale_token", "nothing was written; stop using this token, because the lease has a newer holder"},
 	{ErrCluster, http.StatusPreconditionFailed, "wrong_cluster", "nothing was written"},

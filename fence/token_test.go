@@ -10,7 +10,7 @@ import (
 )
 
 func TestSetHeader_IsUnderstoodByTheMiddleware(t *testing.T) {
-	config := fence.DefaultConfig()
+	config := inMemory()
 	config.ClusterID = "c1"
 	var admitted uint64
 	handler := wrap(t, config, func(_ http.ResponseWriter, r *http.Request) { admitted, _ = fence.TokenFrom(r.Context()) })

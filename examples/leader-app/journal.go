@@ -36,7 +36,7 @@ type grant struct {
 // several machines, use PostgreSQL instead; the token check is the same.
 //
 // The highest token must be stored together with the data. fence.Guard would not work here, because
-// it keeps the highest token in the memory of one process, so each copy would have its own value.
+// it orders only the writes of one process, and each copy would have its own guard.
 type journal struct {
 	db       *sql.DB
 	resource string // name under which the highest token is stored
