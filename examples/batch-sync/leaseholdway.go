@@ -155,7 +155,8 @@ func (l *leaseholdWay) mark(ctx context.Context, w *worker, lease *client.Lease,
 // transaction does not use the lease's context: the holder's view of its lease may be outdated by
 // the time the transaction arrives, so only the database can decide.
 func (l *leaseholdWay) fenced(ctx context.Context, lease *client.Lease, do func(*sql.Tx) error) error {
-	marks := sqlfence.Fence{Dialect: l.job.store.dialect, ClusterID: lease.ClusterID()}
+	marks := l.job.store.marks
+	marks.ClusterID = lease.ClusterID()
 	return sqlfence.InTx(ctx, l.job.store.DB, nil, func(tx *sql.Tx) error {
 		if err := marks.Check(ctx, tx, resource, lease.Token()); err != nil {
 			return err

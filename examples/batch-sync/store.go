@@ -19,8 +19,8 @@ import (
 // store is the database of the workers.
 type store struct {
 	*sql.DB
-	dialect sqlfence.Dialect
-	remove  func() error // deletes the temporary file or schema
+	marks  sqlfence.Fence // the table of marks, without a cluster ID
+	remove func() error   // deletes the temporary file or schema
 }
 
 // tables defines the schema. A batch is pending until it has a booking. The journal has one row for
@@ -41,7 +41,7 @@ func openStore(ctx context.Context, postgres string) (*store, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, statement := range append(tables, s.dialect.FenceTable()) {
+	for _, statement := range append(tables, s.marks.CreateTable()) {
 		if _, err := s.ExecContext(ctx, statement); err != nil {
 			return nil, errors.Join(err, s.close())
 		}
@@ -64,7 +64,7 @@ func openSQLite() (*store, error) {
 		return nil, errors.Join(err, remove())
 	}
 	db.SetMaxOpenConns(1)
-	return &store{db, sqlfence.SQLite, remove}, nil
+	return &store{db, sqlfence.Fence{Dialect: sqlfence.SQLite}, remove}, nil
 }
 
 func openPostgres(ctx context.Context, url string) (*store, error) {
@@ -87,7 +87,7 @@ func openPostgres(ctx context.Context, url string) (*store, error) {
 		_, err := again.Exec("DROP SCHEMA " + schema + " CASCADE")
 		return err
 	}
-	return &store{db, sqlfence.PostgreSQL, remove}, nil
+	return &store{db, sqlfence.Fence{Dialect: sqlfence.PostgreSQL, Table: schema + ".fence"}, remove}, nil
 }
 
 func (s *store) close() error { return errors.Join(s.Close(), s.remove()) }

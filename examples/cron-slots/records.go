@@ -21,9 +21,9 @@ import (
 // A replica that is paused inside a transaction blocks other writers; with SQLite it blocks all of
 // them. With PostgreSQL, limit the wait with the timeouts that docs/use/fencing.md names.
 type records struct {
-	db      *sql.DB
-	dialect sqlfence.Dialect
-	job     string
+	db    *sql.DB
+	marks sqlfence.Fence // the table of marks, without a cluster ID
+	job   string
 }
 
 // grant holds the parts of a lease that the token check needs.
@@ -33,10 +33,10 @@ type grant struct {
 }
 
 func (s settings) openRecords() (*records, error) {
-	r := &records{dialect: sqlfence.PostgreSQL, job: s.job}
+	r := &records{marks: sqlfence.Fence{Dialect: sqlfence.PostgreSQL, Table: "public.fence"}, job: s.job}
 	driver, source := "pgx", s.postgres
 	if source == "" {
-		r.dialect, driver = sqlfence.SQLite, "sqlite3"
+		r.marks, driver = sqlfence.Fence{Dialect: sqlfence.SQLite}, "sqlite3"
 		source = "file:" + s.sqlite + "?_txlock=immediate&_pragma=busy_timeout(5000)&_pragma=journal_mode(wal)"
 	}
 	var err error
@@ -49,7 +49,7 @@ func (r *records) close() error { return r.db.Close() }
 // create creates the tables if they do not exist.
 func (r *records) create(ctx context.Context) error {
 	for _, statement := range []string{
-		r.dialect.FenceTable(),
+		r.marks.CreateTable(),
 		`CREATE TABLE IF NOT EXISTS attempt (
   job text, slot text, token bigint, replica text NOT NULL,
   PRIMARY KEY (job, slot, token)
@@ -105,7 +105,8 @@ func (r *records) finish(ctx context.Context, g grant, s slot, replica, value st
 // fenced checks the token and then runs do, both in one transaction. The check must come first,
 // because data that was read before the check could be out of date.
 func (r *records) fenced(ctx context.Context, g grant, do func(*sql.Tx) error) error {
-	marks := sqlfence.Fence{Dialect: r.dialect, ClusterID: g.clusterID}
+	marks := r.marks
+	marks.ClusterID = g.clusterID
 	return sqlfence.InTx(ctx, r.db, nil, func(tx *sql.Tx) error {
 		if err := marks.Check(ctx, tx, leaseName(r.job), g.token); err != nil {
 			return err

@@ -17,7 +17,7 @@ import (
 // refuses stale tokens, invalid tokens and tokens of another cluster, each with its own error.
 func TestCheck_AcceptsOrRefusesEachToken(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
-		db.mustExec(t, db.dialect.FenceTable(), db.dialect.FenceTable()) // creating the table twice is harmless
+		db.mustExec(t, db.marks("").CreateTable(), db.marks("").CreateTable()) // creating the table twice is harmless
 		for _, step := range []struct {
 			resource string
 			token    uint64
@@ -43,7 +43,7 @@ func TestCheck_AcceptsOrRefusesEachToken(t *testing.T) {
 			{"b", 9, "", &fence.ClusterError{Resource: "b", Pinned: "c1"}},
 			{"b", 4, "c1", &fence.StaleError{Resource: "b", Token: 4, Highest: 5}},
 		} {
-			f := sqlfence.Fence{Dialect: db.dialect, ClusterID: step.cluster}
+			f := db.marks(step.cluster)
 			err := sqlfence.InTx(t.Context(), db.DB, nil, func(tx *sql.Tx) error {
 				return f.Check(t.Context(), tx, step.resource, step.token)
 			})
@@ -54,7 +54,7 @@ func TestCheck_AcceptsOrRefusesEachToken(t *testing.T) {
 		// This is the documented way to move to a new cluster.
 		db.mustExec(t, `UPDATE fence SET token = 0, cluster_id = ''`)
 		err := sqlfence.InTx(t.Context(), db.DB, nil, func(tx *sql.Tx) error {
-			return sqlfence.Fence{Dialect: db.dialect, ClusterID: "c3"}.Check(t.Context(), tx, "b", 1)
+			return db.marks("c3").Check(t.Context(), tx, "b", 1)
 		})
 		if err != nil {
 			t.Errorf("Check of the first token of a new cluster = %v, want nil", err)
@@ -65,10 +65,10 @@ func TestCheck_AcceptsOrRefusesEachToken(t *testing.T) {
 // The mark is part of the caller's transaction, so a rollback also undoes the check.
 func TestCheck_RollbackDoesNotRaiseTheMark(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
-		db.mustExec(t, db.dialect.FenceTable())
+		db.mustExec(t, db.marks("").CreateTable())
 		failed := errors.New("the write failed")
 		err := sqlfence.InTx(t.Context(), db.DB, nil, func(tx *sql.Tx) error {
-			if err := sqlfence.Check(t.Context(), tx, db.dialect, "a", 9); err != nil {
+			if err := db.marks("").Check(t.Context(), tx, "a", 9); err != nil {
 				return err
 			}
 			return failed
@@ -84,7 +84,7 @@ func TestCheck_RollbackDoesNotRaiseTheMark(t *testing.T) {
 
 func check(t *testing.T, db database, token uint64) error {
 	return sqlfence.InTx(t.Context(), db.DB, nil, func(tx *sql.Tx) error {
-		return sqlfence.Check(t.Context(), tx, db.dialect, "a", token)
+		return db.marks("").Check(t.Context(), tx, "a", token)
 	})
 }
 
@@ -93,7 +93,7 @@ func check(t *testing.T, db database, token uint64) error {
 // transaction commits.
 func TestCheck_WaitsForAConcurrentTransaction(t *testing.T) {
 	db := postgres(t)
-	db.mustExec(t, db.dialect.FenceTable())
+	db.mustExec(t, db.marks("").CreateTable())
 	stale := &fence.StaleError{Resource: "a", Token: 4, Highest: 5}
 	for _, test := range []struct {
 		name   string
@@ -143,7 +143,7 @@ func checkBehind(t *testing.T, db database, level sql.IsolationLevel, token uint
 		t.Fatal(err)
 	}
 	defer ahead.Rollback()
-	if err := sqlfence.Check(t.Context(), ahead, db.dialect, "a", 5); err != nil {
+	if err := db.marks("").Check(t.Context(), ahead, "a", 5); err != nil {
 		t.Fatal(err)
 	}
 	tx, err := db.BeginTx(t.Context(), &sql.TxOptions{Isolation: level})
@@ -152,7 +152,7 @@ func checkBehind(t *testing.T, db database, level sql.IsolationLevel, token uint
 	}
 	defer tx.Rollback()
 	result := make(chan error, 1)
-	go func() { result <- sqlfence.Check(t.Context(), tx, db.dialect, "a", token) }()
+	go func() { result <- db.marks("").Check(t.Context(), tx, "a", token) }()
 	db.waitFor(t, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
 	if commit {
 		err = ahead.Commit()
@@ -170,7 +170,7 @@ func checkBehind(t *testing.T, db database, level sql.IsolationLevel, token uint
 // fails.
 func TestCheck_PausedHolderIsTimedOut(t *testing.T) {
 	db := postgres(t)
-	db.mustExec(t, db.dialect.FenceTable())
+	db.mustExec(t, db.marks("").CreateTable())
 	paused, err := db.BeginTx(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -179,13 +179,13 @@ func TestCheck_PausedHolderIsTimedOut(t *testing.T) {
 	if _, err := paused.ExecContext(t.Context(), `SET LOCAL idle_in_transaction_session_timeout = '200ms'`); err != nil {
 		t.Fatal(err)
 	}
-	if err := sqlfence.Check(t.Context(), paused, db.dialect, "a", 5); err != nil {
+	if err := db.marks("").Check(t.Context(), paused, "a", 5); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	err = sqlfence.InTx(ctx, db.DB, nil, func(tx *sql.Tx) error {
-		return sqlfence.Check(ctx, tx, db.dialect, "a", 6)
+		return db.marks("").Check(ctx, tx, "a", 6)
 	})
 	if err != nil {
 		t.Errorf("the successor's transaction failed: %v", err)
@@ -214,7 +214,7 @@ func (db database) waitFor(t *testing.T, query string) {
 // another transaction is writing, or if this transaction has read from an outdated snapshot.
 func TestCheck_SQLite_Busy_ReturnsErrRetry(t *testing.T) {
 	db := openSQLite(t, "_txlock=deferred&_pragma=busy_timeout(0)&_pragma=journal_mode(wal)")
-	db.mustExec(t, db.dialect.FenceTable(), `INSERT INTO fence VALUES ('a', 1, '', '')`)
+	db.mustExec(t, db.marks("").CreateTable(), `INSERT INTO fence VALUES ('a', 1, '', '')`)
 	begin := func() *sql.Tx {
 		tx, err := db.BeginTx(context.Background(), nil)
 		if err != nil {
@@ -228,16 +228,16 @@ func TestCheck_SQLite_Busy_ReturnsErrRetry(t *testing.T) {
 	if err := reader.QueryRow(`SELECT count(*) FROM fence`).Scan(&n); err != nil {
 		t.Fatal(err)
 	}
-	if err := sqlfence.Check(t.Context(), writer, db.dialect, "a", 5); err != nil {
+	if err := db.marks("").Check(t.Context(), writer, "a", 5); err != nil {
 		t.Fatal(err)
 	}
-	if err := sqlfence.Check(t.Context(), second, db.dialect, "a", 6); !errors.Is(err, sqlfence.ErrRetry) {
+	if err := db.marks("").Check(t.Context(), second, "a", 6); !errors.Is(err, sqlfence.ErrRetry) {
 		t.Errorf("Check during another write = %v, want ErrRetry", err)
 	}
 	if err := writer.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	if err := sqlfence.Check(t.Context(), reader, db.dialect, "a", 6); !errors.Is(err, sqlfence.ErrRetry) {
+	if err := db.marks("").Check(t.Context(), reader, "a", 6); !errors.Is(err, sqlfence.ErrRetry) {
 		t.Errorf("Check after reading an outdated snapshot = %v, want ErrRetry", err)
 	}
 	if err := check(t, db, 6); err != nil {

@@ -73,6 +73,15 @@ func prepared(t *testing.T, d sqlfence.Dialect, db *sql.DB, err error) database 
 	return database{db, d}
 }
 
+// marks returns a Fence for the table "fence". On SQLite, that table is the default.
+func (db database) marks(clusterID string) sqlfence.Fence {
+	f := sqlfence.Fence{Dialect: db.dialect, ClusterID: clusterID}
+	if db.dialect == sqlfence.PostgreSQL {
+		f.Table = "public.fence"
+	}
+	return f
+}
+
 func (db database) mustExec(t *testing.T, statements ...string) {
 	t.Helper()
 	for _, statement := range statements {

@@ -19,7 +19,7 @@ func TestCheck_FormerHolderWritesBetweenReadAndWrite(t *testing.T) {
 		setCounter = `INSERT INTO counter VALUES (1, $1) ON CONFLICT (id) DO UPDATE SET n = $1`
 	)
 	onEach(t, func(t *testing.T, db database) {
-		db.mustExec(t, db.dialect.FenceTable(), `CREATE TABLE counter (id integer PRIMARY KEY, n integer)`)
+		db.mustExec(t, db.marks("").CreateTable(), `CREATE TABLE counter (id integer PRIMARY KEY, n integer)`)
 		for _, test := range []struct {
 			name, query        string
 			initial            int // 0 means that the row does not exist
@@ -36,7 +36,7 @@ func TestCheck_FormerHolderWritesBetweenReadAndWrite(t *testing.T) {
 				db.mustExec(t, `DELETE FROM fence`, `DELETE FROM counter`)
 				write := func(token uint64, n int) error {
 					return sqlfence.InTx(ctx, db.DB, nil, func(tx *sql.Tx) error {
-						if err := sqlfence.Check(ctx, tx, db.dialect, "counter", token); err != nil {
+						if err := db.marks("").Check(ctx, tx, "counter", token); err != nil {
 							return err
 						}
 						_, err := tx.ExecContext(ctx, setCounter, n)
@@ -51,7 +51,7 @@ func TestCheck_FormerHolderWritesBetweenReadAndWrite(t *testing.T) {
 				var seen int
 				err := sqlfence.InTx(ctx, db.DB, nil, func(tx *sql.Tx) error {
 					if !test.unchecked {
-						if err := sqlfence.Check(ctx, tx, db.dialect, "counter", 34); err != nil {
+						if err := db.marks("").Check(ctx, tx, "counter", 34); err != nil {
 							return err
 						}
 					}

@@ -18,7 +18,7 @@ import (
 func read(t *testing.T, db database, generation uint64, do func(*sql.Tx) error) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	return sqlfence.Fence{Dialect: db.dialect}.Read(ctx, db.DB, "a", generation, do)
+	return db.marks("").Read(ctx, db.DB, "a", generation, do)
 }
 
 func readNothing(*sql.Tx) error { return nil }
@@ -26,7 +26,7 @@ func readNothing(*sql.Tx) error { return nil }
 // The readers of each generation arrive together, so they also compete to raise the mark.
 func TestRead_ReadersOfOneGenerationRunTogether(t *testing.T) {
 	test := func(t *testing.T, db database) {
-		db.mustExec(t, db.dialect.FenceTable())
+		db.mustExec(t, db.marks("").CreateTable())
 		const readers = 8
 		for generation := uint64(1); generation <= 20 && !t.Failed(); generation++ {
 			var all sync.WaitGroup
@@ -59,7 +59,7 @@ func TestRead_ReadersOfOneGenerationRunTogether(t *testing.T) {
 
 func TestRead_ReadersAndWritersFenceEachOtherOut(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
-		db.mustExec(t, db.dialect.FenceTable())
+		db.mustExec(t, db.marks("").CreateTable())
 		expect := func(step string, got, want error) {
 			t.Helper()
 			if !errors.Is(got, want) && !reflect.DeepEqual(got, want) {
@@ -74,7 +74,7 @@ func TestRead_ReadersAndWritersFenceEachOtherOut(t *testing.T) {
 		expect("a late reader", read(t, db, 5, readNothing), &fence.StaleError{Resource: "a", Token: 5, Highest: 7})
 		expect("a reader without a generation", read(t, db, 0, readNothing), fence.ErrToken)
 
-		pinning := sqlfence.Fence{Dialect: db.dialect, ClusterID: "c1"}
+		pinning := db.marks("c1")
 		expect("a reader with a cluster ID", pinning.Read(t.Context(), db.DB, "a", 7, readNothing), nil)
 		expect("a reader without that ID", read(t, db, 9, readNothing), &fence.ClusterError{Resource: "a", Pinned: "c1"})
 	})
@@ -83,13 +83,13 @@ func TestRead_ReadersAndWritersFenceEachOtherOut(t *testing.T) {
 // If the writer waited for readers, overlapping expired readers could make it wait forever.
 func TestRead_NeitherSeesNorBlocksALaterWriter(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
-		db.mustExec(t, db.dialect.FenceTable(), `CREATE TABLE data (n integer)`)
+		db.mustExec(t, db.marks("").CreateTable(), `CREATE TABLE data (n integer)`)
 		written := make(chan error, 1)
 		write := func() {
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 			defer cancel()
 			written <- sqlfence.InTx(ctx, db.DB, nil, func(tx *sql.Tx) error {
-				if err := sqlfence.Check(ctx, tx, db.dialect, "a", 7); err != nil {
+				if err := db.marks("").Check(ctx, tx, "a", 7); err != nil {
 					return err
 				}
 				_, err := tx.ExecContext(ctx, `INSERT INTO data VALUES (1)`)
@@ -113,7 +113,7 @@ func TestRead_WaitsForAnEarlierWriterAtEveryIsolationLevel(t *testing.T) {
 	for _, level := range []string{"read committed", "repeatable read", "serializable"} {
 		db := postgres(t)
 		db.SetMaxIdleConns(0) // Only new connections get the new default.
-		db.mustExec(t, db.dialect.FenceTable(),
+		db.mustExec(t, db.marks("").CreateTable(),
 			`DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET default_transaction_isolation = %L', current_database(), '`+level+`'); END $$`)
 		for _, tt := range []struct {
 			writer, reader uint64
@@ -123,7 +123,7 @@ func TestRead_WaitsForAnEarlierWriterAtEveryIsolationLevel(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := sqlfence.Check(t.Context(), tx, db.dialect, "a", tt.writer); err != nil {
+			if err := db.marks("").Check(t.Context(), tx, "a", tt.writer); err != nil {
 				t.Fatal(err)
 			}
 			result := make(chan error, 1)

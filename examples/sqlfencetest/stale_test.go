@@ -24,7 +24,7 @@ var transactions = flag.Int("transactions", 1000, "how many transactions the wri
 // documents creates the table that the writers update. A trigger records every update in the table
 // history, in the order in which each row was written.
 func documents(t *testing.T, db database) {
-	db.mustExec(t, db.dialect.FenceTable(),
+	db.mustExec(t, db.marks("").CreateTable(),
 		`CREATE TABLE document (resource text PRIMARY KEY, token bigint NOT NULL)`)
 	for r := range resources {
 		db.mustExec(t, fmt.Sprintf(`INSERT INTO document VALUES ('r%d', 0)`, r))
@@ -113,7 +113,7 @@ func neverStale(t *testing.T, db database, level sql.IsolationLevel) {
 	o := compete(t, *transactions, func(resource string, token uint64) error {
 		return sqlfence.InTx(t.Context(), db.DB, &sql.TxOptions{Isolation: level}, func(tx *sql.Tx) error {
 			runs.Add(1)
-			if err := sqlfence.Check(t.Context(), tx, db.dialect, resource, token); err != nil {
+			if err := db.marks("").Check(t.Context(), tx, resource, token); err != nil {
 				return err
 			}
 			_, err := tx.ExecContext(t.Context(), `UPDATE document SET token = $1 WHERE resource = $2`, int64(token), resource)

@@ -11,14 +11,14 @@ import (
 )
 
 func reports(t *testing.T, db database) {
-	db.mustExec(t, db.dialect.FenceTable(), `CREATE TABLE report (token integer)`, `INSERT INTO report VALUES (0)`,
+	db.mustExec(t, db.marks("").CreateTable(), `CREATE TABLE report (token integer)`, `INSERT INTO report VALUES (0)`,
 		`CREATE TABLE cache (n integer UNIQUE)`, `INSERT INTO cache VALUES (0)`)
 }
 
 // fenced runs do in a strict transaction that has checked the token.
 func fenced(t *testing.T, db database, token uint64, do func(sqlfence.Querier) error) error {
 	return sqlfence.InTx(t.Context(), db.DB, nil, func(tx *sql.Tx) error {
-		if err := sqlfence.Check(t.Context(), tx, db.dialect, "report", token); err != nil {
+		if err := db.marks("").Check(t.Context(), tx, "report", token); err != nil {
 			return err
 		}
 		return do(db.dialect.Strict(tx))

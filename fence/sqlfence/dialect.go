@@ -33,36 +33,10 @@ func (d Dialect) validate() error {
 	return nil
 }
 
-// FenceTable returns the statement that creates the default table of marks, "fence", if it does not
-// exist. Run it together with the statements that create your own tables, for example in a
-// migration. A mark must never be deleted while anyone may hold a token for its resource, because
-// the next token would be accepted as the first.
-//
-// PostgreSQL resolves the name through each session's search_path, which by default begins with the
-// schema of the session's role. If the role can already update a shared table, the statement creates
-// no second table in the role's schema. A duplicate can still arise if the shared table does not
-// exist yet, or if the paths differ in other ways. So if the writers of a resource may have
-// different paths, set [Fence.Table] and use [Fence.CreateTable] instead.
-//
-// If two PostgreSQL sessions create the table concurrently, one of them may get an error.
-func (d Dialect) FenceTable() string {
-	create := d.createMarks(defaultMarks)
-	if d == SQLite {
-		return create
-	}
-	// The default search_path begins with the role's own schema, and IF NOT EXISTS checks only that
-	// schema. A new table there would hide a shared table that the role has access to. If the path
-	// begins with any other schema, that was a deliberate choice, for example one schema per
-	// tenant.
-	return `DO $$ BEGIN
-IF current_schema() = current_user AND has_table_privilege(to_regclass('` + defaultMarks + `'), 'UPDATE') THEN
-  RETURN;
-END IF;
-` + create + `;
-END $$`
-}
+// FenceTable returns [Fence.CreateTable] for the default table of marks, which only SQLite has.
+func (d Dialect) FenceTable() string { return Fence{Dialect: d}.CreateTable() }
 
-// defaultMarks is the name of the table of marks unless [Fence.Table] is set. Do not change it:
+// defaultMarks is the name of the table of marks if [Fence.Table] is empty. Do not change it:
 // existing databases keep their marks in this table.
 const defaultMarks = "fence"
 

@@ -1,10 +1,12 @@
 package sqlfence
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
 	"math"
+	"strings"
 
 	"leasehold/fence"
 )
@@ -23,7 +25,7 @@ func (e *RangeError) Error() string {
 	return fmt.Sprintf("token %d for resource %q does not fit into a bigint; the maximum is %d", e.Token, e.Resource, uint64(MaxToken))
 }
 
-// Check calls [Fence.Check] with the default table and without a cluster ID.
+// Check calls [Fence.Check] without a cluster ID, and with the default table, which only SQLite has.
 func Check(ctx context.Context, tx *sql.Tx, d Dialect, resource string, token uint64) error {
 	return Fence{Dialect: d}.Check(ctx, tx, resource, token)
 }
@@ -35,20 +37,41 @@ type Fence struct {
 	// resource accepts is pinned: from then on, the resource refuses tokens with a different or
 	// empty cluster ID. An empty ClusterID therefore works only for resources that are not pinned.
 	ClusterID string
-	// Table is the table of marks, as "table" or "schema.table". Empty means "fence". All writers
-	// of a resource must use the same table, so on PostgreSQL include the schema: without it, the
-	// table depends on the session's search_path.
+	// Table is the table of marks, which all holders of a resource must share. PostgreSQL requires the
+	// form "schema.table". SQLite also accepts "table", and an empty Table means "fence".
 	Table string
 }
 
-// CreateTable returns the statement that creates f.Table if it does not exist. If f.Table is empty,
-// it returns [Dialect.FenceTable]. The documentation of FenceTable applies to every table of marks.
+// CreateTable returns the statement that creates f.Table if it does not exist. Run it together with
+// the statements that create your own tables, for example in a migration. If two PostgreSQL sessions
+// run it concurrently, one of them may get an error. If f.Table lacks a required schema, the statement
+// fails with the reason.
+//
+// A mark must never be deleted while anyone may hold a token for its resource, because the next
+// token would be accepted as the first.
 func (f Fence) CreateTable() string {
-	if f.Table == "" {
-		return f.Dialect.FenceTable()
+	if err := f.validateTable(); err != nil {
+		// PostgreSQL's error about the invalid integer quotes the text.
+		return "SELECT CAST(" + literal(err.Error()) + " AS integer)"
 	}
 	return f.Dialect.createMarks(f.table())
 }
+
+// validateTable refuses a name that PostgreSQL would resolve through the session's search_path. That
+// path begins with the schema of the session's role, so holders might not fence each other.
+func (f Fence) validateTable() error {
+	if f.Dialect != PostgreSQL || strings.Contains(f.Table, ".") {
+		return nil
+	}
+	name := cmp.Or(f.Table, defaultMarks)
+	return fmt.Errorf("sqlfence: the table of marks has no schema, so set Fence.Table to SCHEMA.%s in all holders. "+
+		"To keep existing marks, find their schema with `SELECT schemaname FROM pg_tables WHERE tablename = %s`, "+
+		"and if the holders have used several tables, stop the holders and copy each resource's highest token into one table",
+		name, literal(name))
+}
+
+// literal returns s as an SQL string literal.
+func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
 // table returns the name of the table of marks as it appears in statements.
 func (f Fence) table() string {
@@ -88,7 +111,7 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 }
 
 func (f Fence) validate(resource string, token uint64) error {
-	if err := f.Dialect.validate(); err != nil {
+	if err := cmp.Or(f.Dialect.validate(), f.validateTable()); err != nil {
 		return err
 	}
 	if token == 0 {

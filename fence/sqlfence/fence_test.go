@@ -57,7 +57,7 @@ func TestCheck_TranslatesDatabaseResponses(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer tx.Rollback()
-			err = sqlfence.Fence{Dialect: sqlfence.PostgreSQL, ClusterID: test.cluster}.Check(t.Context(), tx, "a", 7)
+			err = sqlfence.Fence{Dialect: sqlfence.PostgreSQL, ClusterID: test.cluster, Table: "public.fence"}.Check(t.Context(), tx, "a", 7)
 			if !errors.Is(err, test.is) || err != nil && !strings.Contains(err.Error(), test.says) {
 				t.Errorf("Check = %v, want %v with the text %q", err, test.is, test.says)
 			}
@@ -76,7 +76,8 @@ func TestCheck_UsesTheDialectsPlaceholders(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := sqlfence.Check(t.Context(), tx, d, "a", sqlfence.MaxToken); err != nil {
+		marks := sqlfence.Fence{Dialect: d, Table: "app.fence"}
+		if err := marks.Check(t.Context(), tx, "a", sqlfence.MaxToken); err != nil {
 			t.Fatal(err)
 		}
 		if err := tx.Rollback(); err != nil {
@@ -110,7 +111,7 @@ func TestCheck_RejectsInvalidArguments(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = sqlfence.Check(t.Context(), tx, test.dialect, "a", test.token)
+		err = sqlfence.Fence{Dialect: test.dialect, Table: "app.fence"}.Check(t.Context(), tx, "a", test.token)
 		if err == nil || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("%v, token %d: %v, want %q", test.dialect, test.token, err, test.says)
 		}
@@ -188,10 +189,11 @@ func TestInTx_ContextEnds(t *testing.T) {
 }
 
 // Each dialect uses its own column type for the timestamp.
-func TestDialect_FenceTable(t *testing.T) {
+func TestCreateTable_UsesTheDialectsTypes(t *testing.T) {
 	for d, word := range map[sqlfence.Dialect]string{sqlfence.PostgreSQL: "timestamptz", sqlfence.SQLite: "text NOT NULL  "} {
-		if !strings.Contains(d.FenceTable(), "updated_at "+word) {
-			t.Errorf("%v creates the table with %s\nwant updated_at %s", d, d.FenceTable(), word)
+		create := sqlfence.Fence{Dialect: d, Table: "app.fence"}.CreateTable()
+		if !strings.Contains(create, "updated_at "+word) {
+			t.Errorf("%v creates the table with %s\nwant updated_at %s", d, create, word)
 		}
 	}
 }
