@@ -51,7 +51,7 @@ test | readme)
     exit 1
   fi
   compile
-  unset LEASEHOLD_SERVER LEASEHOLD_KEY LEASEHOLD_CA
+  unset LEASEHOLD_SERVER LEASEHOLD_CLUSTER_ID LEASEHOLD_BASE_PORT LEASEHOLD_KEY LEASEHOLD_CA
   tests=(build/test/*.test.js)
   if [[ $1 == readme ]]; then
     LEASEHOLD_README=$(mktemp)

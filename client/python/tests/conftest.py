@@ -54,6 +54,8 @@ def in_asyncio(test):
 def environment(monkeypatch):
     """Keep the tests away from the developer's own cluster."""
     monkeypatch.setenv("LEASEHOLD_SERVER", "unused.invalid:1")
+    monkeypatch.delenv("LEASEHOLD_CLUSTER_ID", raising=False)
+    monkeypatch.delenv("LEASEHOLD_BASE_PORT", raising=False)
     monkeypatch.delenv("LEASEHOLD_KEY", raising=False)
     monkeypatch.delenv("LEASEHOLD_CA", raising=False)
 

@@ -17,6 +17,27 @@ def test_servers_come_from_the_argument_the_environment_or_the_default(monkeypat
     assert configure(["c:1", "d:1,e:1"]).servers == ("http://c:1", "http://d:1", "http://e:1")
 
 
+@pytest.mark.parametrize("kind", [leasehold.Client, leasehold.AsyncClient])
+def test_another_base_port_rules_out_the_default_servers(monkeypatch: pytest.MonkeyPatch, kind: type) -> None:
+    monkeypatch.setenv("LEASEHOLD_BASE_PORT", "9000")
+    assert configure().servers == ("http://unused.invalid:1",)
+    monkeypatch.delenv("LEASEHOLD_SERVER")
+    assert configure("a:1").servers == ("http://a:1",)
+    with pytest.raises(leasehold.InvalidArgument, match=r"LEASEHOLD_BASE_PORT.*set LEASEHOLD_SERVER"):
+        kind()
+    for port in ["", "8000", "\ufeff8000\r\n"]:
+        monkeypatch.setenv("LEASEHOLD_BASE_PORT", port)
+        assert configure().servers[0] == "http://127.0.0.1:8001"
+
+
+def test_cluster_id_applies_unless_the_program_names_the_servers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LEASEHOLD_CLUSTER_ID", "\ufeff c1\r\n")
+    assert configure("a:1").cluster_id == ""
+    assert configure().cluster_id == "c1"
+    monkeypatch.delenv("LEASEHOLD_SERVER")
+    assert configure().cluster_id == "c1"
+
+
 def test_tls_makes_https_the_default():
     assert configure("a:1", ssl_context=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)).servers == ("https://a:1",)
 

@@ -14,6 +14,8 @@ const DEFAULT_SERVERS = "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003";
 export interface Config {
   /** The origins of the nodes, such as `http://127.0.0.1:8001`. */
   servers: string[];
+  /** The only cluster that the client may use, or "". */
+  clusterId: string;
   holder: string;
   key: string;
   ca: string | undefined;
@@ -32,7 +34,7 @@ export function readConfig(options: ClientOptions, env = process.env): Config {
   const host = () => hostname().replace(/[\p{C}\p{Z}]/gu, ""); // a host name may contain any bytes
   const {
     tls = readCaFile(env.LEASEHOLD_CA),
-    servers = env.LEASEHOLD_SERVER?.trim() ? env.LEASEHOLD_SERVER : DEFAULT_SERVERS,
+    servers = env.LEASEHOLD_SERVER?.trim() ? env.LEASEHOLD_SERVER : defaultServers(env),
     holder = `${host().slice(0, 64)}-${process.pid}-${randomBytes(6).toString("hex")}`,
     key = env.LEASEHOLD_KEY ?? "",
     timeoutMs = 10_000,
@@ -45,12 +47,21 @@ export function readConfig(options: ClientOptions, env = process.env): Config {
   }
   return {
     servers: parseServers(servers, { hasTls: tls !== undefined, hasKey: parseKey(key) !== "" }),
+    clusterId: options.servers === undefined ? (env.LEASEHOLD_CLUSTER_ID ?? "").trim() : "",
     holder,
     key: parseKey(key),
     ca: tls?.ca === undefined ? undefined : parseCa(tls.ca),
     timeoutMs: checkMillis("timeoutMs", timeoutMs, 1),
     maxRequestWaitMs: checkMillis("maxRequestWaitMs", maxRequestWaitMs, 4000, 600_000),
   };
+}
+
+function defaultServers(env: NodeJS.ProcessEnv): string {
+  if (["", "8000"].includes((env.LEASEHOLD_BASE_PORT ?? "").trim())) return DEFAULT_SERVERS;
+  throw invalid(
+    "LEASEHOLD_BASE_PORT is not 8000, so the default servers may belong to another cluster; " +
+      "set LEASEHOLD_SERVER to the nodes of your cluster",
+  );
 }
 
 function parseServers(

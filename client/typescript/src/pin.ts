@@ -6,7 +6,8 @@
 // a vote has begun, only a vote decides, so the two ways cannot race. The choice of the cluster is
 // final. A restore from a backup keeps the cluster ID and starts a new "life". A response from
 // another life is ignored and starts a new vote, which may move the client to that life. Calls share
-// a vote, and it continues after they have given up.
+// a vote, and it continues after they have given up. With LEASEHOLD_CLUSTER_ID, the same rules choose
+// among the lives of that one cluster.
 
 import { addressOf, type Resolver } from "./resolver.js";
 import { fields, readJson, redirectOf, rejectsClient } from "./response.js";
@@ -62,10 +63,14 @@ export class Pin {
   #hasVoted = false;
   #vote: Promise<void> | undefined;
   readonly #probes = new Map<string, Promise<Probed>>();
+  /** The servers that were last seen in the required cluster. */
+  readonly #admitted = new Set<string>();
 
   constructor(
     private readonly transport: Transport,
     private readonly resolver: Resolver,
+    /** The cluster that LEASEHOLD_CLUSTER_ID names, or "". */
+    private readonly required: string,
     private readonly stopped: AbortSignal,
     /** Is called when the client moves to another life, before any response of that life is used. */
     private readonly onRestored: () => void,
@@ -100,6 +105,13 @@ export class Pin {
 
   /** Is like `Transport.send`, and records the result in `memberAt` and `Resolver.winners`. */
   async send(server: string, request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    if (this.required && request.path !== "/livez") {
+      if (!this.#admitted.has(server)) await this.#admit(server, signal);
+      request = {
+        ...request,
+        headers: { ...request.headers, "X-Leasehold-Cluster": this.required },
+      };
+    }
     const [begun, heardAt] = [now(), this.memberAt.get(server)];
     const hadWinner = this.resolver.winners.has(server);
     const response = await this.transport.send(server, request, signal).catch((error: unknown) => {
@@ -112,7 +124,33 @@ export class Pin {
     const isFailedProbe = request.path === "/livez" && response.status !== 200;
     if (this.isOwn(response) && !isFailedProbe) this.memberAt.set(server, now());
     else this.memberAt.delete(server);
+    this.#checkRequired(server, response);
     return response;
+  }
+
+  /** Asks a server for its cluster before a request, because a proxy may drop the request's header. */
+  async #admit(server: string, signal: AbortSignal): Promise<void> {
+    try {
+      const response = await this.send(server, { path: "/livez" }, signal);
+      await this.read(server, response); // keeps the connection usable
+      memberOf(server, response);
+    } catch (error) {
+      if (error instanceof Failure) error.mayHaveArrived = false; // the request was not sent
+      throw error;
+    }
+  }
+
+  /** Throws a Failure if LEASEHOLD_CLUSTER_ID names another cluster, and records the result. */
+  #checkRequired(server: string, response: HttpResponse): void {
+    const cluster = identityOf(response)?.cluster;
+    if (!this.required || !cluster) return;
+    if (cluster === this.required) return void this.#admitted.add(server);
+    this.#admitted.delete(server);
+    const reason =
+      `the node belongs to cluster ${cluster}, but LEASEHOLD_CLUSTER_ID names cluster ` +
+      `${this.required}; set LEASEHOLD_SERVER to the nodes of that cluster, ` +
+      "or unset LEASEHOLD_CLUSTER_ID to use another cluster on purpose";
+    throw new Failure(server, reason, ![307, 421].includes(response.status), { isForeign: true });
   }
 
   /** Is like `readJson`, and records a refusal of this client in `memberAt`. */

@@ -47,7 +47,7 @@ export class Session {
     const resolver = new Resolver(config.servers);
     this.#transport = new Transport(config.key, config.ca, resolver);
     this.#onError = onError;
-    const pin = new Pin(this.#transport, resolver, this.stopped, () => {
+    const pin = new Pin(this.#transport, resolver, config.clusterId, this.stopped, () => {
       for (const lease of this.holdings.all()) lease.lose("restored", RESTORED);
     });
     const members = new Members(resolver, pin);

@@ -6,7 +6,8 @@ export interface ClientOptions {
   /**
    * The nodes of one cluster, each as `host:port` or as a URL. A string may list several, separated
    * by commas. The default is `LEASEHOLD_SERVER`, or else ports 8001 to 8003 of 127.0.0.1. List all
-   * nodes, or a name with all their addresses, so that the client can find the next leader.
+   * nodes, or a name with all their addresses, so that the client can find the next leader. Without
+   * this option, the client uses only the cluster that `LEASEHOLD_CLUSTER_ID` names, if it is set.
    */
   servers?: string | readonly string[] | undefined;
   /** The name under which the client holds leases. The default is unique to this client. */

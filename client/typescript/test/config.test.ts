@@ -15,6 +15,26 @@ test("servers come from the options, the environment or the default", () => {
   assert.equal(servers({ servers: "a:1,A:1", tls: {} }), "https://a:1");
 });
 
+test("another base port rules out the default servers", () => {
+  const env = { LEASEHOLD_BASE_PORT: "9000" };
+  assert.throws(() => readConfig({}, env), {
+    name: "InvalidArgument",
+    message: /LEASEHOLD_BASE_PORT.*set LEASEHOLD_SERVER/,
+  });
+  assert.deepEqual(readConfig({ servers: "a:1" }, env).servers, ["http://a:1"]);
+  assert.deepEqual(readConfig({}, { ...env, LEASEHOLD_SERVER: "a:1" }).servers, ["http://a:1"]);
+  for (const LEASEHOLD_BASE_PORT of ["", "8000", "\uFEFF8000\r\n"]) {
+    assert.equal(readConfig({}, { LEASEHOLD_BASE_PORT }).servers[0], "http://127.0.0.1:8001");
+  }
+});
+
+test("the cluster ID applies unless the program names the servers", () => {
+  const env = { LEASEHOLD_CLUSTER_ID: "\uFEFF C\r\n" };
+  assert.equal(readConfig({}, env).clusterId, "C");
+  assert.equal(readConfig({}, { ...env, LEASEHOLD_SERVER: "a:1" }).clusterId, "C");
+  assert.equal(readConfig({ servers: "a:1" }, env).clusterId, "");
+});
+
 test("a key may be the contents of a file", () => {
   assert.equal(readConfig({}, { LEASEHOLD_KEY: "\uFEFFsecret\r\n" }).key, "secret");
 });

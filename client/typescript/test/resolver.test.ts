@@ -42,7 +42,7 @@ function newLink(t: TestContext, roundTripMs: number) {
         if (faults.get(ip) === "refuses") setTimeout(fail, roundTripMs);
       });
     });
-  const pin = new Pin(transport, resolver, new AbortController().signal, () => undefined);
+  const pin = new Pin(transport, resolver, "", new AbortController().signal, () => undefined);
   const attempt = (timeoutMs = PROBE_TIMEOUT_MS) =>
     pin.get(SERVER, "/livez", timeoutMs).then(
       () => "ok",

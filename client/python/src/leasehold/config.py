@@ -86,6 +86,7 @@ class Config:
     """The validated arguments of a client."""
 
     servers: tuple[str, ...]  # base URLs
+    cluster_id: str  # the only cluster that the client may use, or empty
     holder: str | None
     key: str = field(repr=False)
     tls: ssl.SSLContext
@@ -107,20 +108,36 @@ def configure(
         raise InvalidArgument("ssl_context must be an ssl.SSLContext, and cannot be combined with ca")
     if ssl_context is None and ca is None:
         ca = os.environ.get("LEASEHOLD_CA") or None
+    cluster_id = ""
     if servers is None:
-        servers = os.environ.get("LEASEHOLD_SERVER") or DEFAULT_SERVERS
+        servers = os.environ.get("LEASEHOLD_SERVER") or _default_servers()
+        cluster_id = _variable("LEASEHOLD_CLUSTER_ID")
     key = _key(os.environ.get("LEASEHOLD_KEY", "") if key is None else key)
     urls = _server_urls(servers, has_ca=ca is not None or ssl_context is not None, has_key=key != "")
     if holder is not None and not (text("holder", holder, 255) and holder.isprintable()):
         raise InvalidArgument("holder must be printable text, and must not be empty")
     return Config(
         servers=urls,
+        cluster_id=cluster_id,
         holder=holder,
         key=key,
         tls=ssl_context or _tls_context(ca, urls),
         timeout=seconds("timeout", timeout, least=0.001),
         max_request_wait=seconds("max_request_wait", max_request_wait, least=4, most=600),
     )
+
+
+def _variable(name: str) -> str:
+    return os.environ.get(name, "").removeprefix("\ufeff").strip()
+
+
+def _default_servers() -> str:
+    if _variable("LEASEHOLD_BASE_PORT") not in ("", "8000"):
+        raise InvalidArgument(
+            "LEASEHOLD_BASE_PORT is not 8000, so the default servers may belong to another cluster; "
+            "set LEASEHOLD_SERVER to the nodes of your cluster"
+        )
+    return DEFAULT_SERVERS
 
 
 _SERVER = re.compile(r"(?:(https?)://)?(\[[0-9a-f:.]+\]|[\w.-]+)(?::([0-9]{1,5}))?/?", re.ASCII)

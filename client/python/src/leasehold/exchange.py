@@ -3,7 +3,8 @@
 A client pins the cluster to which most of its servers belong, together with the life of that cluster. It never
 believes a response from another cluster or life, because their tokens and grants are unrelated to the pinned ones.
 Until then, requests list the servers, so that a leader can confirm its cluster. Otherwise the servers vote.
-If a confirmation races with a vote, the first to finish pins the cluster.
+If a confirmation races with a vote, the first to finish pins the cluster. With LEASEHOLD_CLUSTER_ID, the same rules
+choose among the lives of that one cluster.
 
 The cluster is final, but a restore from a backup starts a new life. So a response from another life
 starts a new vote, which may move the client to that life. The move can happen while a response from
@@ -142,6 +143,7 @@ class Link:
         self._on_restore = on_restore
         self._candidates: set[Identity] = set()  # those that responses have named before the pin
         self._voting: asyncio.Task[str] | None = None
+        self._admitted: set[str] = set()  # servers that were last seen in the cluster of LEASEHOLD_CLUSTER_ID
 
     async def exchange(self, url: URL, request: Request, limit: float = ATTEMPT_TIMEOUT) -> Response:
         """Send a request once, and wait at most limit seconds for the whole response."""
@@ -187,12 +189,13 @@ class Link:
         server, self.sent_at = url.server, now()
         if self._voting:  # after a tie, no server is trusted with a request
             await self.await_pin()
+        await self._admit(server)
         if server in self.foreign:  # a node of another life would carry the request out
             self._check_identity(server, await self.identify(server, PROBE_TIMEOUT))
         headers = dict(request.headers)
-        if self.identity.cluster:
-            headers["X-Leasehold-Cluster"] = self.identity.cluster
-        elif len(self._voters()) > 1:
+        if cluster := self.identity.cluster or self._config.cluster_id:
+            headers["X-Leasehold-Cluster"] = cluster
+        if not self.identity.cluster and len(self._voters()) > 1:
             headers["X-Leasehold-Servers"] = ",".join(map(_host_and_port, self._config.servers))
         if self._config.key:
             headers["X-Leasehold-Key"] = self._config.key
@@ -241,6 +244,7 @@ class Link:
     async def ask_for_members(self, server: str) -> bool:
         """Report whether a server has named the members. Unlike `open`, this never moves the pin to another life."""
         self.sent_at = now()
+        await self._admit(server)
         headers = {"X-Leasehold-Key": self._config.key} if self._config.key and server not in self.foreign else {}
         async with time_limit(PROBE_TIMEOUT), self._send(URL(server, "/v1/cluster"), headers) as incoming:
             await self.read(server, incoming)
@@ -260,6 +264,7 @@ class Link:
         if status == 421:
             request.on_turned_away()
             await self.read(server, incoming)  # keeps the connection usable
+            self._check_required(server, seen)
             if not lists_servers:
                 raise Failure("the node belongs to another cluster")
             await self.await_pin()
@@ -272,6 +277,7 @@ class Link:
                 raise Unserved(why, status)
             request.unanswered -= 1
             raise Failure(why)
+        self._check_required(server, seen)
         if not self.identity.cluster:
             self._candidates.add(seen)
             if not lists_servers or incoming.headers.get("x-leasehold-listed") == "true":
@@ -280,6 +286,25 @@ class Link:
                 return
             await self.await_pin()
         self._check_identity(server, seen)
+
+    async def _admit(self, server: str) -> None:
+        """Check a server against LEASEHOLD_CLUSTER_ID first, because a proxy may drop X-Leasehold-Cluster."""
+        if self._config.cluster_id and server not in self._admitted:
+            await self.identify(server, ATTEMPT_TIMEOUT)
+
+    def _check_required(self, server: str, seen: Identity) -> None:
+        """Raise Failure if LEASEHOLD_CLUSTER_ID names another cluster, and record the result."""
+        required = self._config.cluster_id
+        if not (required and seen.cluster):
+            return
+        if seen.cluster != required:
+            self._admitted.discard(server)
+            raise Failure(
+                f"the node belongs to cluster {seen.cluster}, but LEASEHOLD_CLUSTER_ID names cluster {required}; "
+                "set LEASEHOLD_SERVER to the nodes of that cluster, "
+                "or unset LEASEHOLD_CLUSTER_ID to use another cluster on purpose"
+            )
+        self._admitted.add(server)
 
     def _check_identity(self, server: str, seen: Identity) -> None:
         pinned = self.identity
@@ -306,6 +331,7 @@ class Link:
         identity = Identity.of(incoming.headers)
         if not identity.cluster:
             raise Failure(field(body, "detail", "the response names no leasehold cluster"))
+        self._check_required(server, identity)
         return identity
 
     def _voters(self) -> list[str]:

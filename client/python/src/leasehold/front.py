@@ -40,6 +40,7 @@ class BaseClient:
         servers: addresses such as "10.0.0.1:8001" or "https://n1.example:8001", in a list or
             separated by commas. The default is $LEASEHOLD_SERVER, or else the local demo cluster.
             One node is enough to find the leader, but list all nodes in case that node is down.
+            Without this argument, the client uses only the cluster that $LEASEHOLD_CLUSTER_ID names, if it is set.
         holder: the name under which the client holds leases. The default is unique to the client.
         key: the API key. The default is $LEASEHOLD_KEY. It needs TLS, except for servers on loopback.
             To send it unencrypted to other servers, write them with "http://", and set no CA.
