@@ -21,7 +21,8 @@
 # - The margin is a twentieth of the TTL plus 50 ms, so the script is not suitable for a TTL below
 #   half a second.
 # - The script does not wait in the queue. If the lease is taken, it exits immediately.
-# - The script does not compare cluster IDs, so give it the nodes of one cluster only.
+# - Unless LEASEHOLD_CLUSTER_ID is set, the script does not compare cluster IDs, so give it the nodes
+#   of one cluster only.
 set -u
 signal=0 ended_by=0 # a trap only records its signal, so that the grant of an acquire in flight can still be released
 trap signal=1 HUP; trap signal=2 INT; trap signal=3 QUIT; trap signal=15 TERM
@@ -46,22 +47,47 @@ pause() { # pause UNTIL: sleeps for 0.1 s, but not past UNTIL
 }
 detail() { sed -E 's/.*"detail":"(([^"\\]|\\.)*)".*/\1/; s/\\"/"/g' <<<"$answer"; }
 
+send() { # send URL UNTIL OPTION…: sends one request with curl, and sets $answer, $status and $location
+  now
+  local ms=$(($2 > now ? $2 - now : 1)) # for curl, 0 means no limit
+  answer=$(curl -qsS --noproxy '*' --proto =http,https -m "$((ms / 1000)).$(printf %03d $((ms % 1000)))" -w '\n%{http_code} %{redirect_url}' "${@:3}" --url "$1" 2>&1)
+  read -r status location <<<"${answer##*$'\n'}"
+  answer=${answer%$'\n'*}
+}
+# admit URL UNTIL: fails unless the server belongs to the cluster that LEASEHOLD_CLUSTER_ID names. It
+# asks the server, because a proxy may drop the header with which a request names its cluster.
+admit() {
+  [[ $cluster ]] || return 0
+  local seen
+  send "${1%/v1/*}/livez" "$2" --include
+  seen=$(sed -nE 's/^x-leasehold-cluster: *(\w+).*/\1/Ip' <<<"$answer")
+  [[ $seen == "$cluster" ]] && return
+  [[ $status == 000 ]] || answer="the response names no leasehold cluster"
+  [[ ! $seen ]] || mismatch="the node belongs to cluster $seen, but LEASEHOLD_CLUSTER_ID names cluster $cluster; set LEASEHOLD_SERVER to the nodes of that cluster, or unset LEASEHOLD_CLUSTER_ID to use another cluster on purpose"
+  return 1
+}
+
 # call PATH BODY UNTIL DONE: sends the request to each server in turn, until a server rejects it or
 # returns a body that begins with DONE. It fails at the time UNTIL. It checks the body because a
 # proxy or another service can also return 200. Each server gets only a share of the remaining time,
 # because a paused server accepts the request but never responds. After a signal, call tries each
 # server once more and then gives up.
 call() {
-  local server left share last=0
+  local server left share url last=0
   while now && ((now < $3 && !last)); do
     share=${#servers[@]} last=$signal
     for server in "${servers[@]}"; do
       now
       sent=$now left=$((($3 - now) / share--))
       ((left > 0)) || break
-      answer=$(curl -qsSL --noproxy '*' -m "$((left / 1000)).$(printf %03d $((left % 1000)))" -w '\n%{http_code}' "http://${server#http://}$1" -d "$2" 2>&1)
-      status=${answer##*$'\n'} answer=${answer%$'\n'*}
-      [[ $status == 200 && $answer == $4* || $status == 4[01][09] && $answer == *'"detail":'* ]] && return
+      url=http://${server#http://}$1
+      for _ in 1 2 3; do # follows redirects itself, so that it can check each target
+        admit "$url" $((sent + left)) || break
+        send "$url" $((sent + left)) -H "X-Leasehold-Cluster: $cluster" -d "$2"
+        [[ $status == 200 && $answer == $4* || $status == 4[01][09] && $answer == *'"detail":'* ]] && return
+        [[ $location ]] || break
+        url=$location
+      done
     done
     pause "$3"
   done
@@ -86,15 +112,20 @@ end_job() { # sends TERM to the job, and KILL after five seconds or at the lease
 }
 
 if (($# < 3)) || ! LC_ALL=C printf -v ttl %.0f "$2e3"; then fail 2 "usage: lease.sh NAME TTL_SECONDS COMMAND…"; fi
-list=${LEASEHOLD_SERVER:-127.0.0.1:8001} # may come from a file, with a byte-order mark and CRLF
-IFS=$', \r' read -ra servers <<<"${list#$'\xef\xbb\xbf'}"
+bom=$'\xef\xbb\xbf' # a variable may come from a file, with a byte-order mark and CRLF
+list=${LEASEHOLD_SERVER:-127.0.0.1:8001} cluster=${LEASEHOLD_CLUSTER_ID:-} base_port=${LEASEHOLD_BASE_PORT:-}
+IFS=$', \r' read -ra servers <<<"${list#"$bom"}"
+IFS=$' \t\r\n' read -rd '' cluster <<<"${cluster#"$bom"}"
+IFS=$' \t\r\n' read -rd '' base_port <<<"${base_port#"$bom"}"
+[[ ${LEASEHOLD_SERVER:-} || ${base_port:-8000} == 8000 ]] ||
+  fail 2 "LEASEHOLD_BASE_PORT is not 8000, so the default server may belong to another cluster; set LEASEHOLD_SERVER to the nodes of your cluster"
 # The holder name is also the request ID, so it must be unique. It contains a UUID, because two
 # containers can have the same host name and process ID.
 read -r uuid </proc/sys/kernel/random/uuid || fail 125 "cannot read /proc/sys/kernel/random/uuid"; holder=bash-$HOSTNAME-$uuid
-grant="{\"name\":\"$1\",\"holder\":\"$holder\""
+grant="{\"name\":\"$1\",\"holder\":\"$holder\"" mismatch=
 now
 call /v1/acquire "$grant,\"ttl_ms\":$ttl,\"request_id\":\"$holder\"}" $((now + 10000)) "$grant,\"token\":[0-9]" ||
-  fail 125 "no server returned a valid response; last response: $status $(detail)"
+  fail 125 "no server returned a valid response; ${mismatch:-last response: $status $(detail)}"
 case $status in 400) fail 2 "$(detail)" ;; 409) fail 75 "$(detail)" ;; 410) fail 123 "$(detail)" ;; esac
 token=${answer#"$grant,\"token\":"} token=${token%%,*} until=1 lost=0 job=
 grant+=",\"token\":$token"
