@@ -176,3 +176,20 @@ func TestServe_ReachableNodeNeedsTLSAndKeysOrInsecure(t *testing.T) {
 		}
 	}
 }
+
+func TestServe_StaysAloneIfALostDiskWouldStartASecondCluster(t *testing.T) {
+	for flags, want := range map[string]bool{
+		"--address 10.0.0.1:8001 --cluster n1=10.0.0.1:8001":                      true,
+		"--address n1.example:8001 --cluster n1=n1.example:8001":                  true,
+		"--address 10.0.0.1:8001":                                                 false,
+		"--address 10.0.0.1:8001 --cluster n1=10.0.0.1:8001 --join 10.0.0.2:8001": false,
+		"--address 10.0.0.1:8001" + threeNodes:                                    false,
+		"--address 127.0.0.1:8001 --cluster n1=127.0.0.1:8001":                    false,
+		"--address localhost:8001 --cluster n1=localhost:8001":                    false,
+	} {
+		f, err := parseServe(t, "--id n1 --data d --insecure "+flags)
+		if got := f.config(nil).StaysAlone; err != nil || got != want {
+			t.Errorf("with %s, StaysAlone is %v, with the error %v; want %v", flags, got, err, want)
+		}
+	}
+}

@@ -183,3 +183,32 @@ func TestJoin_CrashBeforeFirstEntry_RestartsWithoutJoin(t *testing.T) {
 		c.Until("n2 is ready", func() bool { return n2.Ready() == nil })
 	})
 }
+
+func TestJoin_NodeThatStaysAlone_RefusesOnlyASecondMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		staysAlone := true
+		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.StaysAlone = staysAlone && cfg.ID == "n1" }})
+		hasMembers := func(count int) func() bool {
+			return func() bool { return len(c.Leader().Members().Members) == count }
+		}
+		c.Add("n2")
+		n2 := c.Start("n2")
+		time.Sleep(time.Minute)
+		if waiting := n2.Status().Waiting; !hasMembers(1)() || !strings.Contains(waiting, "restart n1 without --cluster") {
+			t.Fatalf("n2 waits for %q, and the members are %+v; want n1 alone, and the remedy", waiting, c.Leader().Members())
+		}
+
+		c.Stop("n1")
+		staysAlone = false
+		c.Start("n1")
+		c.Until("n2 joins by itself", func() bool { return n2.Ready() == nil })
+
+		// A cluster that has grown admits more members, whichever node leads.
+		c.Stop("n1")
+		staysAlone = true
+		c.Start("n1")
+		c.Add("n3")
+		c.Start("n3")
+		c.Until("n3 joins", hasMembers(3))
+	})
+}

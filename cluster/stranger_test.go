@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"errors"
 	"net"
 	"strings"
 	"sync"
@@ -182,6 +183,31 @@ func TestStart_JoinLeadsOnlyToAnotherCluster_WarnsOnceAndServes(t *testing.T) {
 			if got := strings.Count(log, "--join is ignored"); got != want {
 				t.Errorf("with --join %s, n1 logged %d warnings about that flag, want %d:\n%s", join, got, want, log)
 			}
+		})
+	}
+}
+
+func TestStart_JoinLeadsToAnotherCluster_StopsARestoredNodeButNoTrial(t *testing.T) {
+	for _, isTrial := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.New(t, 1, clustertest.Options{})
+			backup, want := backupOf(t, c.Leader())(), cluster.ErrOtherCluster
+			if isTrial {
+				backup, want = trialOf(t, c.Leader()), nil
+			}
+			c.Stop("n1")
+			other := servingStranger(t, c, "x", "x:8000", nil)
+			cfg := cluster.DefaultConfig()
+			cfg.ID, cfg.Address, cfg.Join = "r", "r:8000", []string{"x:8000"}
+			cfg.Network, cfg.Disk = c.Net.Host(cfg.Address), restoreBackup(t, backup, cfg.ID, cfg.Address)
+			n, err := cluster.Open(cfg)
+			if err == nil {
+				defer n.Close()
+			}
+			if !errors.Is(err, want) {
+				t.Errorf("as a trial: %v, the node starts with %v, want %v", isTrial, err, want)
+			}
+			mustAllServe(t, other)
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -57,9 +58,13 @@ func (m *Manager) checkResponder(address string, h transport.Hello) error {
 	return fmt.Errorf("the node at that address is %s with the address %s", h.ID, h.Address)
 }
 
-// warnOfIgnoredJoin warns a starting member whose --join leads to another cluster instead of its own. The
-// node continues, because the address may be outdated, and its own cluster may need its vote.
-func (m *Manager) warnOfIgnoredJoin(responses []probeResponse) {
+// ErrOtherCluster means that a node is a cluster of its own, although its --join leads to another cluster.
+var ErrOtherCluster = errors.New("--join leads to another cluster")
+
+// checkJoin handles a starting member whose --join leads to another cluster instead of its own. A node that
+// is alone must not start, because it would grant leases beside that cluster. Any other node only warns,
+// because the address may be outdated, and its own cluster may need its vote.
+func (m *Manager) checkJoin(responses []probeResponse) error {
 	me := m.node.Identity()
 	var other *probeResponse
 	for _, r := range responses {
@@ -68,13 +73,20 @@ func (m *Manager) warnOfIgnoredJoin(responses []probeResponse) {
 		case isOtherCluster(me, h):
 			other = &r
 		case h.ClusterID == me.ClusterID && h.Incarnation != me.Incarnation: // A name may also lead to this node itself.
-			return
+			return nil
 		}
 	}
-	if other != nil {
-		m.node.Log.Warn("--join is ignored, because this node's data belongs to a different cluster; correct --join, or use an empty data directory to join that cluster",
-			"address", other.address, "its_cluster", other.hello.ClusterID, "own_cluster", me.ClusterID)
+	if other == nil {
+		return nil
 	}
+	isAlone := len(m.serversAtStart) == 1 && m.isOnlyVoter()
+	if isAlone && !isTrial(me.Founders, me.ClusterID) {
+		return fmt.Errorf("%w: %s belongs to cluster %s, but this node is the only member of cluster %s. To join, use an empty data directory; to keep this node's cluster, omit --join",
+			ErrOtherCluster, other.address, other.hello.ClusterID, me.ClusterID)
+	}
+	m.node.Log.Warn("--join is ignored, because this node's data belongs to a different cluster; correct --join, or use an empty data directory to join that cluster",
+		"address", other.address, "its_cluster", other.hello.ClusterID, "own_cluster", me.ClusterID)
+	return nil
 }
 
 // noteListedLife lets a --cluster list use other names than the members advertise. If two of its
