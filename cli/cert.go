@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -42,6 +43,10 @@ func (p *program) cert(c *urfave.Context, dir string) error {
 	issued, err := certs.Issue(dir, c.Args().Slice()...)
 	if err != nil {
 		return err
+	}
+	if issued.IsNewCA {
+		plain.Fprintf(p.stderr, "leasehold: created a new CA, %s, which no running cluster trusts. To renew a certificate or add a node, use the directory of the cluster's CA with --out.\n",
+			filepath.Join(dir, "ca.pem"))
 	}
 	if issued.Shortened {
 		plain.Fprintf(p.stderr, "leasehold: the certificate is valid for less than a year, because its CA expires at %s. Replace the CA before then.\n",

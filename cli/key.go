@@ -20,8 +20,8 @@ func (p *program) keyCommand() *urfave.Command {
   admin         do everything
 
 Put the same file on every node ("leasehold serve --keys"). A node reloads it within a
-second. To withdraw a key, delete its line. Keep the file private, because it also lets a
-node join the cluster.`,
+second. To withdraw a key, delete its line. Only its owner can read a new file, because the
+file also lets a node join the cluster.`,
 		Flags: []urfave.Flag{
 			&urfave.PathFlag{Name: "keys", Destination: &file, Usage: "add the key to `FILE`, which is created if necessary"},
 		},

@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -73,5 +74,22 @@ func TestKeys_OnlyANodeWithTheSameKeysJoins(t *testing.T) {
 	n2.until(t, "it has joined", func() bool { return strings.Contains(members(), n2.address) })
 	if got := members(); strings.Contains(got, "stranger") {
 		t.Errorf("a node without the keys became a member:\n%s", got)
+	}
+}
+
+func TestKey_CreatesAPrivateFile(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS == "windows" {
+		t.Skip("a file inherits the permissions of its directory")
+	}
+	keys := filepath.Join(t.TempDir(), "node.keys")
+	for i, want := range []os.FileMode{0o600, 0o640} { // an existing file keeps its mode
+		addKey(t, keys, "key"+strconv.Itoa(i), "admin")
+		if info, err := os.Stat(keys); err != nil || info.Mode() != want {
+			t.Fatalf("after key %d, the file is %+v, %v; want the mode %v", i, info, err, want)
+		}
+		if err := os.Chmod(keys, 0o640); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

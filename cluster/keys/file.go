@@ -75,9 +75,8 @@ func Add(path, name string, may ...string) (*Key, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	// The umask decides who may read the file, because the node often runs as another user. The file
-	// reveals no key, but without TLS it lets its reader join the cluster (Ring.NodeCredential).
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|nonblock.Flag, 0o644)
+	// The file reveals no key, but without TLS it lets its reader join the cluster (Ring.NodeCredential).
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|nonblock.Flag, 0o600)
 	if err != nil {
 		return nil, "", err
 	}

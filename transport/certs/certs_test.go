@@ -173,7 +173,7 @@ func TestNode_Renewal_Expired(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ca, err := authority(dir)
+		ca, err := readAuthority(dir)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -47,6 +47,7 @@ func Create(dir string, hosts ...string) (certFile string, err error) {
 type Issued struct {
 	File      string
 	NotAfter  time.Time
+	IsNewCA   bool // the directory had no CA, so one was created
 	Shortened bool // the certificate lasts less than a year, because its CA expires at NotAfter
 }
 
@@ -80,7 +81,11 @@ func Issue(dir string, hosts ...string) (Issued, error) {
 	}
 	defer making.Close()
 	reload.Lock(making)
-	ca, err := authority(dir)
+	isNewCA, err := ensureAuthority(dir)
+	if err != nil {
+		return Issued{}, err
+	}
+	ca, err := readAuthority(dir)
 	if err != nil {
 		return Issued{}, err
 	}
@@ -90,7 +95,8 @@ func Issue(dir string, hosts ...string) (Issued, error) {
 		template.NotAfter = ca.Leaf.NotAfter
 	}
 	base := filepath.Join(dir, hosts[0])
-	return Issued{base + ".pem", template.NotAfter, shortened}, sign(template, ca.Leaf, ca.PrivateKey, base)
+	issued := Issued{File: base + ".pem", NotAfter: template.NotAfter, IsNewCA: isNewCA, Shortened: shortened}
+	return issued, sign(template, ca.Leaf, ca.PrivateKey, base)
 }
 
 // CheckHosts returns an error if a host is neither a host name nor an IP address, or if the files
@@ -117,20 +123,24 @@ func isHostName(name string) bool {
 	})
 }
 
-// authority loads the CA from dir, and creates it first if it does not exist.
-func authority(dir string) (tls.Certificate, error) {
+// ensureAuthority creates the CA in dir if it does not exist.
+func ensureAuthority(dir string) (created bool, _ error) {
 	base := filepath.Join(dir, authorityName)
 	_, errCert := os.Stat(base + ".pem")
 	_, errKey := os.Stat(base + "-key.pem")
-	if errors.Is(errCert, fs.ErrNotExist) && errors.Is(errKey, fs.ErrNotExist) {
-		template := &x509.Certificate{
-			Subject: pkix.Name{CommonName: "leasehold nodes"}, NotAfter: time.Now().Add(authorityLasts),
-			IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-		}
-		if err := sign(template, template, nil, base); err != nil {
-			return tls.Certificate{}, err
-		}
+	if !errors.Is(errCert, fs.ErrNotExist) || !errors.Is(errKey, fs.ErrNotExist) {
+		return false, nil
 	}
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "leasehold nodes"}, NotAfter: time.Now().Add(authorityLasts),
+		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+	}
+	return true, sign(template, template, nil, base)
+}
+
+// readAuthority loads the CA from dir.
+func readAuthority(dir string) (tls.Certificate, error) {
+	base := filepath.Join(dir, authorityName)
 	cert, errCert := reload.ReadFile(base + ".pem")
 	key, errKey := reload.ReadFile(base + "-key.pem")
 	ca, _, err := parsePair(base+".pem", cert, base+"-key.pem", key)
