@@ -37,6 +37,7 @@ func TestOperationsPage_ReverseProxy(t *testing.T) {
 		{"redirects stay on the proxy", checkRedirect},
 		{"a PUT is not repeated", checkLostResponse},
 		{"browsers", checkBrowser},
+		{"the proxy has a name of its own", checkOwnName},
 		{"the leader crashes", checkFailover((*localcluster.Node).Kill)},
 		{"the leader hangs", checkFailover((*localcluster.Node).Pause)},
 	} {
@@ -148,6 +149,14 @@ func checkLostResponse(t *testing.T, d *deployment, proxy string) {
 			t.Errorf("got %d %s, want the response to be lost", r.status, r.body)
 		}
 		d.send(t.Context(), "GET", proxy+"/v1/registers/r", "").expect(t, 200, fmt.Sprintf(`"accepted":%d,`, i+1))
+	}
+}
+
+func checkOwnName(t *testing.T, d *deployment, proxy string) {
+	d.send(t.Context(), "GET", proxy+"/v1/leases/a", "", "Host", "proxy.example").expect(t, 200, "free")
+	// Only HAProxy 3.3 and later need the option, so the request proves nothing with an older version.
+	if !strings.Contains(proxyConfig(t), "default-server no-sni-auto") {
+		t.Error("the configuration lets HAProxy 3.3 check the certificates of the nodes against the name of the proxy")
 	}
 }
 
