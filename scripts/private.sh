@@ -9,6 +9,7 @@ use_private_cluster() {
   # Set these variables before the traps. The traps stop the cluster that the variables refer to,
   # and until now that is the user's own cluster.
   export LEASEHOLD_CLUSTER_DIR=$private_dir/cluster LEASEHOLD_BASE_PORT=
+  unset LEASEHOLD_SERVER LEASEHOLD_CLUSTER_ID
   trap end_private_cluster EXIT
   # Without these traps, the signal would kill bash before it runs the EXIT trap.
   trap 'exit 129' HUP

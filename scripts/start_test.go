@@ -69,6 +69,16 @@ func TestStart_ExplainsOtherFlagsAndLostData(t *testing.T) {
 	c.do(t, "start").expect(t, 0, "the cluster starts empty")
 }
 
+func TestStart_WarnsIfCommandsWouldUseAnotherCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	c := newCluster(t)
+	c.env = append(c.env, "LEASEHOLD_SERVER=127.0.0.1:1")
+	c.do(t, "start").expect(t, 0, "leads at", "unset LEASEHOLD_SERVER")
+	c.do(t, "start").expect(t, 0, "already running", "unset LEASEHOLD_SERVER")
+}
+
 func TestStart_DamagedNode_IsReplacedOnlyBesideAnIntactMajority(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the cluster several times")

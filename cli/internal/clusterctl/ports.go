@@ -13,6 +13,7 @@ import (
 
 	"leasehold/internal/oserr"
 	"leasehold/internal/plain"
+	"leasehold/internal/redact"
 )
 
 // This file keeps apart the clusters that share a machine, for example those of several students.
@@ -229,16 +230,34 @@ func (c *cluster) describeListener(node string, others []nodeProcess) string {
 	return fmt.Sprintf("%sa process that %s did not start; find it with: %s", what, c.self(), finder)
 }
 
+// reportOtherServers warns if a variable sends the user's commands to another cluster, which may be a real one.
+func (c *cluster) reportOtherServers() {
+	servers := strings.TrimSpace(c.Getenv(serversVariable))
+	own := append(c.addresses(possibleNodes), c.gatewayAddress())
+	isOther := func(server string) bool {
+		server = strings.Replace(server, "localhost:", "127.0.0.1:", 1)
+		return !slices.ContainsFunc(own, func(address string) bool { return strings.Contains(server, address) })
+	}
+	if servers == "" || !slices.ContainsFunc(strings.Split(servers, ","), isOther) {
+		return
+	}
+	remedy := "unset " + serversVariable
+	if onWindows {
+		remedy = "Remove-Item Env:" + serversVariable
+	}
+	c.notef("warning: commands and clients will not use this cluster, because %s is %q. To change that, run: %s", serversVariable, redact.Address(servers), remedy)
+}
+
 // reportPorts tells the user of a cluster with other ports than the default how to reach it.
 func (c *cluster) reportPorts() {
-	if c.basePort == defaultBasePort || c.Getenv("LEASEHOLD_SERVER") != "" {
+	if c.basePort == defaultBasePort || c.Getenv(serversVariable) != "" {
 		return
 	}
 	c.notef("the manual uses the ports 8001, 8002, …; with curl, use %d, %d, … instead", c.basePort+1, c.basePort+2)
 	if c.Getenv(directoryVariable) == "" {
 		c.notef("the following variable is optional here, but programs that use a client library need it")
 	}
-	line := assignment("LEASEHOLD_SERVER", strings.Join(c.addresses(c.nodes), ","))
+	line := assignment(serversVariable, strings.Join(c.addresses(c.nodes), ","))
 	if !onWindows {
 		line = "export " + line
 	}

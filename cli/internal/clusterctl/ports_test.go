@@ -120,3 +120,17 @@ func TestDescribeListener_AdvisesASignalThatStopsTheNode(t *testing.T) {
 		}
 	}
 }
+
+func TestReportOtherServers_WarnsUnlessTheVariableNamesThisCluster(t *testing.T) {
+	for servers, warns := range map[string]bool{
+		"": false, " ": false, "127.0.0.1:8001,http://localhost:8002": false, "127.0.0.1:8100": false,
+		"10.0.0.1:8001": true, "127.0.0.1:9001": true, "127.0.0.1:8001,10.0.0.1:8001": true,
+	} {
+		var stderr strings.Builder
+		c := &cluster{basePort: defaultBasePort, nodes: firstNodes(3), Stderr: &stderr}
+		c.Getenv = func(name string) string { return map[string]string{serversVariable: servers}[name] }
+		if c.reportOtherServers(); strings.Contains(stderr.String(), serversVariable) != warns {
+			t.Errorf("with the servers %q, the start prints %q; want a warning: %v", servers, stderr.String(), warns)
+		}
+	}
+}

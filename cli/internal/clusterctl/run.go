@@ -23,6 +23,7 @@ var help string
 // The environment variables that help.txt describes.
 const (
 	directoryVariable = "LEASEHOLD_CLUSTER_DIR"
+	serversVariable   = "LEASEHOLD_SERVER"
 	basePortVariable  = "LEASEHOLD_BASE_PORT"
 	binaryVariable    = "LEASEHOLD"
 	flagsVariable     = "LEASEHOLD_SERVE_FLAGS"

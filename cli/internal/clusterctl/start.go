@@ -51,10 +51,14 @@ func (c *cluster) start(args []string) error {
 		return err
 	}
 	if len(words) == 0 {
-		return c.startAll(0)
+		words = []string{"0"} // the size of the existing cluster, or the default
 	}
 	if size, err := strconv.Atoi(words[0]); err == nil {
-		return c.startAll(size)
+		if err := c.startAll(size); err != nil {
+			return err
+		}
+		c.reportOtherServers()
+		return nil
 	}
 	if err := c.openLocked(); err != nil {
 		return err
