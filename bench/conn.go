@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/loopback"
 )
 
 // conn is one keep-alive HTTP/1.1 connection that carries one request at a time. It is
@@ -44,7 +45,7 @@ func dial(ctx context.Context, server string, config Config) (*conn, error) {
 	defer cancel()
 	var d interface {
 		DialContext(ctx context.Context, network, address string) (net.Conn, error)
-	} = new(net.Dialer)
+	} = loopback.Dialer{}
 	if scheme == "https" {
 		d = &tls.Dialer{Config: config.TLS}
 	}

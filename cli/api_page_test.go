@@ -28,7 +28,7 @@ const apiPage = "../docs/use/api.md"
 // name of the value. The rest of the pattern still checks the value's format.
 var varying = []*regexp.Regexp{
 	regexp.MustCompile(`"(cluster_id)":"[0-9a-f]{16}"`),
-	regexp.MustCompile(`"(request_id)":"r-[A-Z2-7]{26}"`),
+	regexp.MustCompile(`"(request_id)":"r-[A-Z2-7]{26,}"`),
 	regexp.MustCompile(`"(at|granted_at|renewed_at)":"` + wallClock + `\.\d{3}Z"`),
 	regexp.MustCompile(`"(remaining_ms|retry_after_ms|last_contact_ms)":\d+`),
 

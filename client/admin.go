@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/keyrule"
 )
 
 // Status returns one server's view of itself. The request goes only to that server and is not
@@ -176,8 +177,8 @@ func callServer[T any](ctx context.Context, api *API, server string, r request) 
 	if via, routed := api.servers.routeTo(host(base)); routed && !strings.Contains(base, memberPrefix) {
 		base, r.member = via.gateway, via.id
 	}
-	if *api.key.Load() != "" && !api.servers.belongsToCluster(base) {
-		if err := api.transport.checkKeyTransport(server); err != nil {
+	if *api.key.Load() != "" && !isHTTPS(base) && !api.servers.belongsToCluster(base) {
+		if err := keyrule.Check([]string{server}, api.hasCA); err != nil {
 			return into, err
 		}
 	}

@@ -187,6 +187,23 @@ func TestAPI_NameWithSeveralAddresses_KeepsTheNameForTLS(t *testing.T) {
 	}
 }
 
+func TestAPI_Localhost_LeadsOnlyToLoopback(t *testing.T) {
+	for resolved, refusal := range map[string]string{"192.0.2.1": "use 127.0.0.1", "192.0.2.1 127.0.0.1": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			elsewhere := func(r *http.Request) (*http.Response, error) {
+				t.Errorf("another machine has received a request with the header %v", r.Header)
+				return leaderOf("c1", 1)(r)
+			}
+			lookup := func(string) ([]string, time.Duration) { return strings.Fields(resolved), 0 }
+			m := machines{t, map[string]endpoint{"192.0.2.1": elsewhere, "127.0.0.1": leaderOf("c1", 1)}, lookup}
+			_, err := m.client(Config{Servers: []string{"localhost:1"}, Key: "secret"}).Lease(t.Context(), "x", "")
+			if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+				t.Errorf("with localhost at %s, a read gave %v, want the refusal %q", resolved, err, refusal)
+			}
+		})
+	}
+}
+
 func TestAPI_SlowLookup_DelaysOnlyTheFirstConnection(t *testing.T) {
 	for _, takes := range []time.Duration{600 * time.Millisecond, 5 * time.Second} {
 		t.Run(takes.String(), func(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"leasehold/internal/loopback"
 )
 
 const (
@@ -105,6 +107,9 @@ func (r *resolver) refresh(name string) *lookup {
 		defer close(l.done)
 		defer cancel()
 		ips, err := r.lookupHost(ctx, name)
+		if err == nil {
+			ips, err = loopback.Restrict(name, ips)
+		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.pending, name)

@@ -11,8 +11,9 @@ import (
 const Mark = "[redacted]"
 
 var (
-	// secret matches the random part of a key, which package keys appends to the key's name.
-	secret = regexp.MustCompile(`\.[A-Z2-7]{26}\b`)
+	// secret matches the random part of a key, which package keys appends to the key's name. A later
+	// Go may make that part longer.
+	secret = regexp.MustCompile(`\.[A-Z2-7]{26,}\b`)
 	// beyondAddress matches the user and the query of a URL, which may contain any password.
 	beyondAddress = regexp.MustCompile(`(?s)^.*@|[?#].*`)
 )

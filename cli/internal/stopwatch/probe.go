@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/loopback"
 )
 
 // response records that the cluster has served a request that needs a quorum.
@@ -60,7 +60,9 @@ const clusterHeader = "X-Leasehold-Cluster"
 // memberURLs returns the base URL of each member, by node ID. If the server is a gateway, the URLs lead
 // through it, because the members' own addresses may be unreachable or belong to another cluster.
 func memberURLs(ctx context.Context, cfg client.Config, server string, members []wire.Member) (map[string]string, error) {
-	once := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{TLSClientConfig: cfg.TLS.Clone(), DisableKeepAlives: true}}
+	once := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{
+		TLSClientConfig: cfg.TLS.Clone(), DialContext: loopback.Dialer{}.DialContext, DisableKeepAlives: true,
+	}}
 	resp, err := sendWithKey(ctx, once, "", http.MethodGet, server+"/livez", nil)
 	if err != nil {
 		return nil, err
@@ -80,7 +82,7 @@ func memberURLs(ctx context.Context, cfg client.Config, server string, members [
 func newProbe(cfg client.Config, baseURL, cluster string, served chan<- response, latest *atomic.Pointer[response]) *probe {
 	// The probe has its own connections, and uses no proxy.
 	transport := &http.Transport{
-		TLSClientConfig: cfg.TLS.Clone(), DialContext: (&net.Dialer{Timeout: probeTimeout}).DialContext,
+		TLSClientConfig: cfg.TLS.Clone(), DialContext: loopback.Dialer{Timeout: probeTimeout}.DialContext,
 		TLSHandshakeTimeout: probeTimeout, ResponseHeaderTimeout: probeTimeout,
 	}
 	return &probe{
