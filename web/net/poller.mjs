@@ -42,6 +42,9 @@ export class Poller {
   /** Whether the web UI is restarting the whole cluster. That explains every silence, and no node could be asked about it. */
   restarting = false;
 
+  /** Why a node or the gateway has refused the latest poll. It is empty if that poll was not refused. */
+  refusal = '';
+
   /** @type {Set<string>} */
   #polled = new Set();
 
@@ -195,6 +198,7 @@ export class Poller {
     const sentAt = performance.now();
     /** @type {import('./api.mjs').Result<Status>} */
     const result = await this.#get(id, '/v1/status');
+    this.refusal = !result.ok && result.status === 403 ? result.body.detail : '';
     if (!result.ok) {
       if (result.status !== 401 && api.canReach(id)) this.#lose(id);
       return false;

@@ -20,7 +20,7 @@ globalThis.sessionStorage = { getItem: () => null };
 /**
  * Starts a poller for five nodes. The browser has one free connection, which it gives to the requests in order.
  * @param {TestContext} t
- * @param {Record<string, 'dead' | 'paused' | 'slow'>} down The state of each failed node, and of the gateway. The test may change it.
+ * @param {Record<string, 'dead' | 'paused' | 'slow' | 'refusing'>} down The state of each failed node, and of the gateway. The test may change it.
  * @param {boolean} login Whether the proxy refuses requests without cookies.
  */
 function start(t, down, login = false) {
@@ -36,6 +36,7 @@ function start(t, down, login = false) {
     signal.throwIfAborted();
     assert.ok(url.startsWith(base));
     if (url === `${base}livez`) return new Response('', { headers });
+    if (down.gateway === 'refusing') return Response.json({ code: 'forbidden', detail: 'the key needs TLS' }, { status: 403, headers });
     const [, id = nodes.find((node) => !down[node.id])?.id, route] = /^(?:nodes\/(\w+)\/)?v1\/(\w+)/.exec(url.slice(base.length));
     if (url === `${base}v1/status` && down.gateway === 'slow') await sleep(3000, signal);
     signal.throwIfAborted();
@@ -89,6 +90,17 @@ test('the web UI says that no node responds at its start, and waits for a gatewa
   assert.match(notice(), /No node responds/);
   Object.assign(down, { n5: undefined, gateway: 'slow' });
   assert.equal((await advance(6000)).length, 5);
+});
+
+test('the web UI shows the text of a refusal until the refusal ends', async (t) => {
+  const down = { gateway: 'refusing' };
+  const { advance, notice } = start(t, down);
+  await advance(500);
+  assert.match(notice(), /the key needs TLS/);
+  assert.doesNotMatch(notice(), /No node responds/);
+  down.gateway = undefined;
+  await advance(5000);
+  assert.equal(notice(), 'false');
 });
 
 test('a healthy node is not reported as silent while paused nodes block the connection', async (t) => {

@@ -130,12 +130,14 @@ export function notices(app) {
   const diverged = statuses.find((a) => statuses.some((b) => a.applied_index === b.applied_index && a.cluster_id === b.cluster_id && a.state_hash !== b.state_hash));
   const elsewhere = !api.gateway && cluster.nodes.find((node) => node.presence === 'unreachable' && !isOpenedAt(node.address));
   const hasPolled = poller.hasFoundNothing || cluster.nodes.some((node) => node.presence !== 'unknown');
-  const allSilent = !api.locked && !history.only && up.length === 0 && hasPolled;
+  const refusal = !api.locked && up.length === 0 && poller.refusal;
+  const allSilent = !api.locked && !refusal && !history.only && up.length === 0 && hasPolled;
   const start = clusterCommand(api, 'start');
   const mirrors = api.gateway || poller.restarting ? [] : up.filter(({ id }) => id !== api.home).slice(0, 3);
   const isHomeDown = cluster.nodes.some((node) => node.id === api.home && !isUp(node) && node.presence !== 'unknown');
   const lines = [
     api.locked && 'The nodes require an API key. Enter one with the key button above.',
+    refusal && `The requests of the web UI are refused: ${refusal}.`,
     home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI through `, h('code', null, `${program(api)} gateway`), '.'],
     allSilent && host.isPlayground && !poller.restarting && 'No node responds. In the Cluster view, click a node to restart or resume it.',
     allSilent && !host.isPlayground && [
