@@ -55,15 +55,16 @@ func TestDefaultServers_AreNotUsedAgainstAVariable(t *testing.T) {
 	}
 }
 
-func TestDefaultServers_MustBelongToTheClusterOfAJob(t *testing.T) {
+func TestServers_MustBelongToTheClusterOfAJobUnlessAFlagNamesThem(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ line, servers, want string }{
 		{line: "list", want: "of-job"},
 		{line: "list --cluster-id stated", want: "stated"},
 		{line: "list --server 127.0.0.1:1"},
-		{line: "list", servers: "127.0.0.1:1"},
+		{line: "list --server 127.0.0.1:1", servers: "127.0.0.1:2"},
+		{line: "list", servers: "127.0.0.1:1", want: "of-job"},
 	} {
-		env := map[string]string{"LEASEHOLD_CLUSTER_ID": "of-job", serversVariable: c.servers}
+		env := map[string]string{"LEASEHOLD_CLUSTER_ID": "\ufeffof-job\r\n", serversVariable: c.servers}
 		p, a := &program{env: func(name string) string { return env[name] }}, newAccess()
 		if !strings.Contains(c.line, "--server") && c.servers == "" {
 			p.defaults = &clusterctl.Servers{Addresses: []string{"127.0.0.1:1"}} // whatever runs on this machine
@@ -78,6 +79,22 @@ func TestDefaultServers_MustBelongToTheClusterOfAJob(t *testing.T) {
 			t.Errorf("%+v requires the cluster %q, with the error %v", c, cfg.ClusterID, err)
 		}
 	}
+}
+
+func TestJob_DoesNotUseTheClusterOfInheritedServers(t *testing.T) {
+	t.Parallel()
+	inherited := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), "--lab")
+	env := map[string]string{serversVariable: inherited.address, "LEASEHOLD_CLUSTER_ID": "of-job"}
+	for _, line := range []string{
+		"register put --timeout 300ms --token 1 result x", "acquire --timeout 300ms a", "get --timeout 300ms a", "status", "fault heal",
+		"log-level debug", "snapshot save --timeout 300ms -", "bench --timeout 300ms", "stopwatch --timeout 300ms", "gateway --bind " + inherited.address,
+	} {
+		got := runIn(t, env, line)
+		if got.code == exitDone || !strings.Contains(got.stderr, serversVariable) || !strings.Contains(got.stderr, "LEASEHOLD_CLUSTER_ID") {
+			t.Errorf("%s gave %+v, want a refusal that names both variables", line, got)
+		}
+	}
+	run(t, inherited.address, "acquire", "a").expect(t, exitDone, "token       4", "") // the log has no other entry
 }
 
 func TestEmptyProtection_IsAUsageError(t *testing.T) {
@@ -129,7 +146,7 @@ func TestCommands_SendAKeyWithoutTLSOnlyOnRequest(t *testing.T) {
 			t.Errorf("%+v: the key was sent: %v, and the command printed %q", c, isSent, got.stderr)
 		}
 	}
-	run(t, "http://"+remote, "get", "--ca", ca, "a").expect(t, exitUsage, "", "--ca turns on TLS")
+	run(t, "http://"+remote, "get", "--ca", ca, "a").expect(t, exitUsage, "", "although a CA is set")
 }
 
 func TestInspect_TakesTheSchemeFromTheServersVariable(t *testing.T) {
@@ -146,6 +163,7 @@ func TestMessages_DoNotShowAMisplacedKey(t *testing.T) {
 	key := strings.TrimSpace(runIn(t, nil, "key --keys "+keys+" operator admin").stdout)
 	_, secret, _ := strings.Cut(key, ".")
 	serve := "serve --id n1 --address 127.0.0.1:1 --data " + strconv.Quote(t.TempDir())
+	run(t, "127.0.0.1:1", "list", key+"LONGER").expect(t, exitUsage, "", "operator.[redacted]\"")
 	for _, line := range []string{
 		"list --server https://operator:KEY@127.0.0.1:1", "list --server 127.0.0.1:1/?key=KEY", "list --server KEY",
 		"list --key-file KEY", "list --ca KEY", "list KEY", "list --timeout KEY", "cluster KEY",

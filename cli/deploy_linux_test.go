@@ -17,8 +17,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/keyrule"
 )
 
 // These tests start real processes with the arguments and variables of the files in deploy. They
@@ -44,11 +44,10 @@ func newSecret(t *testing.T) secret {
 	s := secret{dir: t.TempDir()}
 	run(t, "", "cert", "--out", s.dir, "leasehold", "127.0.0.1").expect(t, exitDone, "leasehold.pem", "")
 	s.key = strings.TrimSpace(run(t, "", "key", "--keys", filepath.Join(s.dir, "node.keys"), "operator", "admin").stdout)
-	var cfg client.Config
-	if err := (&credentials{ca: filepath.Join(s.dir, "ca.pem")}).addTo(t.Context(), &cfg, onlyServers("")); err != nil {
+	var err error
+	if s.tls, err = (&credentials{ca: filepath.Join(s.dir, "ca.pem")}).readCA(t.Context(), onlyServers("")); err != nil {
 		t.Fatal(err)
 	}
-	s.tls = cfg.TLS
 	return s
 }
 
@@ -167,6 +166,9 @@ func TestDeploy_Compose_StartsALabClusterBehindTheGateway(t *testing.T) {
 		}
 		if !slices.Contains(s.Command, "--insecure") {
 			t.Errorf("%s lacks --insecure, so it would not start in its container", name)
+		}
+		if err := keyrule.Check(strings.Split(s.Environment[serversVariable], ","), false); err != nil {
+			t.Errorf("%s would refuse a client that has a key: %v", name, err)
 		}
 		c.start(t, addresses[i], hosts, secret{})
 	}

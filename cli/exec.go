@@ -58,8 +58,7 @@ checks LEASEHOLD_GENERATION in place of the token.
 // supervisionHelp is the part of the help that exec and elect share.
 const supervisionHelp = `COMMAND runs as it would without leasehold, with LEASEHOLD_NAME, LEASEHOLD_TOKEN,
 LEASEHOLD_HOLDER and LEASEHOLD_CLUSTER_ID added to its environment. A leasehold command in COMMAND
-uses the default servers only if they belong to that cluster. A script without a #! line is run
-by /bin/sh.
+uses only that cluster, unless it has --server. A script without a #! line is run by /bin/sh.
 
 A few details differ from a shell. An ignored HUP or INT stays ignored, but other signals that
 the caller ignores or blocks can be reset. For example, systemd starts a service with PIPE

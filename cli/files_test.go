@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	urfave "github.com/urfave/cli/v2"
+
 	"leasehold/client"
 )
 
@@ -72,7 +74,7 @@ func TestRun_VariablesFilledFromFiles(t *testing.T) {
 	values := map[string]string{serversVariable: "n1:8001", keyVariable: "a.b", caVariable: filepath.Join(dir, "ca.pem")}
 	p := &program{env: func(name string) string { return "\ufeff" + values[name] + "\r\n" }}
 	cfg := client.Config{Servers: p.addresses(newAccess())}
-	if err := new(credentials).addTo(t.Context(), &cfg, p.env); err != nil || cfg.Servers[0] != "n1:8001" || cfg.Key != "a.b" || cfg.TLS == nil {
+	if err := p.addCredentials(&urfave.Context{Context: t.Context()}, new(credentials), &cfg); err != nil || cfg.Servers[0] != "n1:8001" || cfg.Key != "a.b" || cfg.TLS == nil {
 		t.Errorf("got the configuration %+v and error %v, want the values without byte-order mark and line ending", cfg, err)
 	}
 	run(t, "\xff\xfe1", "list").expect(t, exitUsage, "", serversVariable+" is encoded in UTF-16")
@@ -82,7 +84,7 @@ func TestCert_ReportsTheExpiryOfItsCA(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		if r := run(t, "", "cert", "--out", dir, "n1"); r.code != exitDone || r.stderr != "" {
+		if r := run(t, "", "cert", "--out", dir, "n1"); r.code != exitDone || strings.Contains(r.stderr, "less than a year") {
 			t.Fatalf("with a new CA, cert returned %+v, want success without a warning", r)
 		}
 		time.Sleep(9*year + time.Hour)

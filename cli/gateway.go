@@ -16,6 +16,8 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/httpapi/gateway"
+	"leasehold/internal/keyrule"
+	"leasehold/internal/loopback"
 	proc "leasehold/internal/process"
 	"leasehold/supervise"
 )
@@ -37,9 +39,9 @@ Without --ca, it refuses a request with a key, unless each server is a loopback 
 begins with http:// or https://.`,
 		Flags: append(flags,
 			&urfave.StringFlag{Name: "bind", Value: "127.0.0.1:8100", Usage: "listen on `HOST:PORT`"},
-			&urfave.StringFlag{Name: "allow-host", Usage: "let browsers use the host `NAME` of this machine or a proxy, besides IP addresses and localhost"},
+			&urfave.StringFlag{Name: "allow-host", Usage: "publish the cluster at the host `NAME` of this machine or a proxy; the nodes must have API keys, unless --insecure is set"},
 			&urfave.BoolFlag{Name: "allow-lab", DisableDefaultText: true, Usage: "let clients inject faults and kill nodes although --allow-host is set or --bind is not a loopback address"},
-			&urfave.BoolFlag{Name: "insecure", DisableDefaultText: true, Usage: "let --bind be reachable from other machines, although their requests and API keys are not encrypted"},
+			&urfave.BoolFlag{Name: "insecure", DisableDefaultText: true, Usage: "let --bind be reachable from other machines, although their requests and API keys are not encrypted, and publish nodes without API keys at any host name"},
 		),
 		Action: func(c *urfave.Context) error { return p.gateway(c, a) },
 	}
@@ -91,7 +93,7 @@ func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Confi
 		if !bareHostName.MatchString(name) {
 			return cfg, usagef(c, "invalid --allow-host %q: must be one host name without a scheme or a port, such as lab.example", name)
 		}
-		cfg.HostNames = []string{name}
+		cfg.HostName = name
 	}
 	open := exposure{
 		addresses: []string{c.String("bind")}, insecure: c.Bool("insecure"),
@@ -101,20 +103,22 @@ func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Confi
 	if err := open.check(); err != nil {
 		return cfg, asUsageError(c, err)
 	}
-	isPrivate := isLoopback(c.String("bind")) && cfg.HostNames == nil
+	cfg.Insecure = c.Bool("insecure")
+	isPrivate := isLoopback(c.String("bind")) && cfg.HostName == ""
 	cfg.Lab = isPrivate || c.Bool("allow-lab")
-	access, err := p.config(c, a)
+	access, err := p.target(c, a)
 	if err != nil {
 		return cfg, err
 	}
 	if access.ClusterID != "" {
-		return cfg, usagef(c, "a gateway cannot check that the default servers belong to the cluster in %s; name the servers with --server", clusterIDVariable)
+		return cfg, usagef(c, "a gateway cannot check that the default servers or those in %s belong to the cluster in %s; name the servers with --server", serversVariable, clusterIDVariable)
 	}
-	access.Key = "" // the gateway has no key of its own
 	if err := access.Validate(); err != nil {
 		return cfg, asUsageError(c, err)
 	}
-	cfg.TLS = access.TLS
+	if cfg.TLS, err = a.readCA(c.Context, p.env); err != nil {
+		return cfg, asUsageError(c, err)
+	}
 	for _, server := range access.Servers {
 		server = strings.TrimSpace(server)
 		if cfg.TLS == nil && strings.HasPrefix(strings.ToLower(server), "https://") {
@@ -127,9 +131,8 @@ func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Confi
 		cfg.Servers = append(cfg.Servers, address)
 	}
 	if cfg.TLS == nil {
-		access.Key = "any-key" // the gateway may send a key where a client may
-		cfg.KeyRefusal = access.Validate()
+		cfg.KeyRefusal = keyrule.Check(access.Servers, false)
 	}
-	cfg.Dial = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
+	cfg.Dial = loopback.Dialer{Timeout: 3 * time.Second}.DialContext
 	return cfg, nil
 }

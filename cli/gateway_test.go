@@ -48,7 +48,7 @@ func TestGatewayCommand_BehindAProxy_PassesLabRoutesOnlyOnRequest(t *testing.T) 
 	t.Parallel()
 	node := start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), "--lab")
 	for flags, refusal := range map[string]string{"": "", "--allow-host lab.example": "--allow-lab", "--allow-host lab.example --allow-lab": ""} {
-		gateway := serveGateway(t, append(strings.Fields(flags), "--server", node.address)...)
+		gateway := serveGateway(t, append(strings.Fields(flags), "--insecure", "--server", node.address)...)
 		got := run(t, gateway.address+"/nodes/n1", "fault", "heal")
 		if (got.code == exitDone) != (refusal == "") || !strings.Contains(got.stdout+got.stderr, refusal) {
 			t.Errorf("through a gateway with %q, a heal gave %+v; want the refusal %q", flags, got, refusal)

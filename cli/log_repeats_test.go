@@ -161,6 +161,7 @@ func TestRepeats_RepeatedAdminCall_KeepsTheLimit(t *testing.T) {
 				logger, log := loggerAt(hclog.Info)
 				cfg := httpapi.DefaultConfig()
 				cfg.Backend, cfg.Logger = adminBackend{err: tc.err}, logger.Named("http")
+				cfg.Insecure = true // package httptest uses the public name example.com
 				api, err := httpapi.New(cfg)
 				if err != nil {
 					t.Fatal(err)

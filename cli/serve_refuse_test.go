@@ -209,6 +209,16 @@ func TestServe_ClusterList_Refuses(t *testing.T) {
 	u.serves(t, path)
 }
 
+func TestServe_OnlyMemberWhoseJoinLeadsToAnotherCluster_Refuses(t *testing.T) {
+	t.Parallel()
+	other, mistaken := startSingleNode(t), startSingleNode(t)
+	grant := mistaken.acquire(t, "a")
+	mistaken.stop(t)
+	startAsync(t, mistaken.data, mistaken.address, "--join", other.address).expectFailure(t, exitRemoved, "omit --join")
+	start(t, mistaken.data, mistaken.address).expectGrants(t, grant)
+	other.acquire(t, "a")
+}
+
 func TestServe_PathIsNotADirectory_Refuses(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "file")

@@ -31,7 +31,8 @@ func issueCertificate(t *testing.T, dir string) (flags []string, trusting *tls.C
 	run(t, "", "cert", "--out", dir, "127.0.0.1").expect(t, exitDone, cert+"\n", "")
 	ca := filepath.Join(dir, "ca.pem")
 	var cfg client.Config
-	if err := (&credentials{ca: ca}).addTo(t.Context(), &cfg, func(string) string { return "" }); err != nil {
+	var err error
+	if cfg.TLS, err = (&credentials{ca: ca}).readCA(t.Context(), func(string) string { return "" }); err != nil {
 		t.Fatal(err)
 	}
 	return []string{"--tls-cert", cert, "--tls-key", strings.TrimSuffix(cert, ".pem") + "-key.pem", "--tls-ca", ca}, cfg.TLS
@@ -172,4 +173,13 @@ func TestServe_NotReadyAfterItsChainExpires(t *testing.T) {
 			t.Errorf("after the expiry, Ready returned %v, want an error about the expiry", err)
 		}
 	})
+}
+
+func TestCert_SaysWhenItHasCreatedACA(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	run(t, "", "cert", "--out", dir, "n1").expect(t, exitDone, "n1.pem", "created a new CA")
+	if renewal := run(t, "", "cert", "--out", dir, "n1"); renewal.code != exitDone || renewal.stderr != "" {
+		t.Errorf("a renewal gave %+v, want no message", renewal)
+	}
 }

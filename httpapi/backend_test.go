@@ -188,6 +188,7 @@ func newServer(t testing.TB, b Backend, options ...func(*Config)) *Server {
 	t.Helper()
 	cfg := DefaultConfig()
 	cfg.Backend, cfg.Meter = b, metrics.New()
+	cfg.Insecure = true // package httptest uses the public name example.com
 	cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: testLog{t}, Level: hclog.Debug})
 	for _, option := range options {
 		option(&cfg)

@@ -13,11 +13,19 @@ import (
 	"leasehold/internal/utf8text"
 )
 
-// checkHost refuses a browser request whose host name does not belong to a member. The check is
-// skipped if the node requires API keys, which protect it better because a foreign page has no key.
+// checkHost refuses a request that has reached a node without API keys under a name that the operator has
+// not chosen. API keys protect a node better, because a stranger or a foreign page has no key.
 func (s *Server) checkHost(r *http.Request) error {
 	if s.keys != nil {
 		return nil
+	}
+	if host := r.Header.Get(browser.PublishedHeader); host != "" {
+		return fmt.Errorf("%w: this node has no API keys, so a gateway must not publish it as %s; start the nodes with --keys, or let everyone in by starting the gateway with --insecure", errForbidden, utf8text.Clip(host))
+	}
+	if !s.insecure {
+		if host := browser.PublicHost(r, s.hostNames); host != "" {
+			return fmt.Errorf("%w: this node has no API keys, so it does not serve the public host name %s; use its address, or start the nodes with --keys or --insecure", errForbidden, utf8text.Clip(host))
+		}
 	}
 	if host := browser.ForeignHost(r, s.hostNames); host != "" {
 		return fmt.Errorf("%w: a web page sent this request to the host name %s, which does not belong to any member; open the node by its address, or start the nodes with --keys", errForbidden, utf8text.Clip(host))

@@ -1136,8 +1136,8 @@ components:
             properties: {status: {const: 400}, code: {enum: [invalid_argument, tls_required]}}
     Forbidden:
       description: >-
-        The request had no effect. Either the API key does not allow the request, or the request came from an untrusted web page.
-        A page is untrusted if it has another origin, or if it uses a host name that does not belong to a member.
+        The request had no effect. The API key does not allow the request, or the request came from a web page with another
+        origin, or the node has no API keys and does not serve the host name of the request.
       headers: *commonHeaders
       content:
         application/problem+json:

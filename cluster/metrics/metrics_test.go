@@ -31,6 +31,7 @@ func newNode(t *testing.T) *node {
 	c := clustertest.New(t, 1, clustertest.Options{Configure: func(c *cluster.Config) { c.Meter = m }})
 	cfg := httpapi.DefaultConfig()
 	cfg.Backend, cfg.Meter = c.Leader(), m
+	cfg.Insecure = true // package httptest uses the public name example.com
 	api, err := httpapi.New(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -25,6 +25,7 @@ const (
 
 var (
 	errOtherCluster = errors.New("the node belongs to another cluster or life; if you have wiped or restored the cluster, restart the gateway")
+	errNoKeys       = errors.New("the node has no API keys, so --allow-host needs --insecure")
 	errUnconfirmed  = errors.New("most servers have not confirmed the node's cluster yet")
 )
 
@@ -102,6 +103,14 @@ func (d *directory) choose(r *http.Request) *node {
 			isPatient = false
 		}
 	}
+}
+
+// refusesKey reports whether the node that should get a request has refused the request's key.
+func (d *directory) refusesKey(r *http.Request) bool {
+	n := d.choose(r)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return n != nil && n.hasRefused(keyOf(r))
 }
 
 // isReplaced reports whether n is silent while another member leads in a later term.
@@ -210,6 +219,10 @@ func (d *directory) record(n *node, key apiKey, report report, err error) {
 		n.refused = &key
 	} else {
 		n.status = *report.status
+	}
+	lacksKeys := report.status != nil && report.status.Keys == ""
+	if lacksKeys && d.cfg.HostName != "" && !d.cfg.Insecure {
+		d.logLocked(n, errNoKeys)
 	}
 	if n.knowsLeader() {
 		n.knewLeaderAt = n.respondedAt

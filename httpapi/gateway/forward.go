@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leasehold/httpapi/internal/browser"
 	"leasehold/httpapi/wire"
 	"leasehold/internal/utf8text"
 )
@@ -148,7 +149,9 @@ func (g *gateway) sendToMember(r *http.Request, id string) (*http.Response, erro
 	n := g.nodes.member(hasID)
 	if n == nil {
 		// The member may be new. The client learns the members only if a node accepts its key.
-		res, err := g.sendToLeader(statusRequest(r.Context(), keyOf(r)))
+		status := statusRequest(r.Context(), keyOf(r))
+		status.Header.Set(browser.PublishedHeader, r.Header.Get(browser.PublishedHeader))
+		res, err := g.sendToLeader(status)
 		if err != nil || res.StatusCode != http.StatusOK {
 			return res, err
 		}

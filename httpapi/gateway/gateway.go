@@ -2,7 +2,7 @@
 // to that member, and brings every other request to the leader. It stores nothing, and has no API key
 // of its own.
 //
-// gateway.go checks and routes a request, and forward.go sends it and decides whether to repeat it.
+// access.go checks a request, gateway.go routes it, and forward.go sends it and decides whether to repeat it.
 // directory.go finds the members and their leader with the probes of node.go, and pending.go ends
 // the requests that a frozen leader holds. client.go ends those whose clients have disconnected.
 package gateway
@@ -27,7 +27,6 @@ import (
 	"leasehold/httpapi/internal/browser"
 	"leasehold/httpapi/internal/disconnect"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/utf8text"
 )
 
 // These limits are the same as a node's.
@@ -56,8 +55,11 @@ type Config struct {
 	KeyRefusal error
 	// Dial connects to a node. It must give up after a few seconds.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// HostNames holds the names that browsers may use, besides IP addresses and localhost.
-	HostNames []string
+	// HostName, if set, is the name at which a proxy publishes the gateway. Browsers may use it besides IP
+	// addresses and localhost.
+	HostName string
+	// Insecure lets the gateway publish nodes that have no API keys.
+	Insecure bool
 	// Lab makes the gateway pass the lab routes to the nodes.
 	Lab    bool
 	Logger hclog.Logger
@@ -73,6 +75,9 @@ type gateway struct {
 func Serve(ctx context.Context, l net.Listener, cfg Config) error {
 	g := &gateway{cfg: cfg, nodes: newDirectory(cfg)}
 	defer g.nodes.close()
+	if cfg.KeyRefusal != nil {
+		cfg.Logger.Warn("every request with an API key will be refused", "cause", cfg.KeyRefusal)
+	}
 	server := &http.Server{
 		Handler:           g,
 		ReadHeaderTimeout: headerTimeout,
@@ -104,8 +109,8 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = g.checkBrowser(r)
 	}
-	if err == nil && g.cfg.KeyRefusal != nil && keyOf(r).isPresent() {
-		err = refusef(http.StatusForbidden, "forbidden", "the gateway must be restarted with other flags before it can pass API keys on: %v", g.cfg.KeyRefusal)
+	if err == nil {
+		err = g.checkKey(r)
 	}
 	if err == nil {
 		err = g.route(w, r, body)
@@ -136,18 +141,6 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	return body, nil
 }
 
-// checkBrowser makes the checks of Host and Origin that a node would make. The nodes cannot make
-// them, because they do not know the gateway's names.
-func (g *gateway) checkBrowser(r *http.Request) error {
-	if host := browser.ForeignHost(r, func() []string { return g.cfg.HostNames }); host != "" {
-		return refusef(http.StatusForbidden, "forbidden", "a web page sent this request to the host name %s; if that is the name of this machine or your proxy, start the gateway with --allow-host", utf8text.Clip(host))
-	}
-	if err := g.origins.Check(r); err != nil {
-		return refusef(http.StatusForbidden, "forbidden", "a web page from another origin may not change anything (%v); send the request from a program or from the web UI", err)
-	}
-	return nil
-}
-
 func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) error {
 	path := r.URL.EscapedPath()
 	switch {
@@ -164,6 +157,7 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 		g.writeJSON(w, http.StatusOK, "application/json", wire.Live{Live: true})
 		return nil
 	}
+	published := g.publishedAs(r)
 	send := sender(g.sendToLeader)
 	if rest, found := strings.CutPrefix(path, "/nodes/"); found {
 		id, nodePath, _ := strings.Cut(rest, "/")
@@ -183,7 +177,7 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 	}
 	defer stop()
 	proxy := &httputil.ReverseProxy{
-		Rewrite:      func(p *httputil.ProxyRequest) { rewrite(p.Out, target, body) },
+		Rewrite:      func(p *httputil.ProxyRequest) { rewrite(p.Out, target, body, published) },
 		Transport:    send,
 		ErrorHandler: g.writeError,
 		ErrorLog:     g.cfg.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
@@ -193,9 +187,12 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 }
 
 // rewrite turns a client's request into the request for a node.
-func rewrite(r *http.Request, target *url.URL, body []byte) {
+func rewrite(r *http.Request, target *url.URL, body []byte, published string) {
 	r.URL = target // with the original query; ReverseProxy would drop a malformed parameter silently
 	setBody(r, body)
+	if published != "" {
+		r.Header.Set(browser.PublishedHeader, published)
+	}
 	// checkBrowser has checked these headers, and a node would refuse the gateway's origin.
 	r.Header.Del("Origin")
 	r.Header.Del("Sec-Fetch-Site")

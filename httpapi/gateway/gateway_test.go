@@ -27,7 +27,7 @@ func TestGateway_ChecksHostAndOriginOfBrowsers(t *testing.T) {
 		{"another site in an old browser", []string{"Origin", "http://evil.example"}, 403},
 		{"DNS rebinding", []string{"Host", "evil.example:8100", "Origin", "http://evil.example:8100"}, 403},
 	}
-	inWorld(t, options{gateway: func(c *Config) { c.HostNames = []string{"lab.example"} }}, func(w *world) {
+	inWorld(t, options{gateway: func(c *Config) { c.HostName, c.Insecure = "lab.example", true }}, func(w *world) {
 		for _, tt := range tests {
 			for _, prefix := range []string{"", "/nodes/" + w.Leader().ID()} {
 				got := w.send(w.t.Context(), "PUT "+prefix+"/v1/registers/r", `{"value":"v"}`, tt.headers...)

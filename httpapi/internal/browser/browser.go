@@ -54,6 +54,33 @@ func ForeignHost(r *http.Request, ownNames func() []string) string {
 	if isScript && r.Method == http.MethodGet {
 		return ""
 	}
+	return otherHost(r, ownNames)
+}
+
+// PublishedHeader marks a request that a gateway has received under a published name, which is the header's
+// value. A node without API keys refuses such a request.
+const PublishedHeader = "X-Leasehold-Published"
+
+// privateDomains cannot be registered, so nobody on the Internet can make their names lead to a server.
+var privateDomains = []string{".home.arpa", ".internal", ".local", ".localdomain", ".localhost", ".test"}
+
+// PublicHost returns the host name of a request if public DNS can have that name, and it is not one of the
+// server's own names. It returns "" for any other request.
+//
+// Such a request comes through a proxy that publishes the server, or from a page that uses DNS rebinding.
+// Unlike [ForeignHost], PublicHost covers programs too, because a browser does not mark its plain reads.
+func PublicHost(r *http.Request, ownNames func() []string) string {
+	host := otherHost(r, ownNames)
+	name := strings.ToLower(strings.TrimSuffix(host, "."))
+	isInDomain := func(domain string) bool { return strings.HasSuffix(name, domain) }
+	if !strings.Contains(name, ".") || slices.ContainsFunc(privateDomains, isInDomain) {
+		return ""
+	}
+	return host
+}
+
+// otherHost returns the host of a request, unless it is an IP address, localhost or one of ownNames.
+func otherHost(r *http.Request, ownNames func() []string) string {
 	host := (&url.URL{Host: r.Host}).Hostname()
 	isHost := func(name string) bool { return strings.EqualFold(name, host) }
 	if net.ParseIP(host) != nil || isHost("localhost") {

@@ -12,6 +12,7 @@ func newServer(t *testing.T, b httpapi.Backend) *httpapi.Server {
 	t.Helper()
 	cfg := httpapi.DefaultConfig()
 	cfg.Backend = b
+	cfg.Insecure = true // package httptest uses the public name example.com
 	s, err := httpapi.New(cfg)
 	if err != nil {
 		t.Fatal(err)
