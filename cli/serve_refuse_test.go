@@ -214,9 +214,22 @@ func TestServe_OnlyMemberWhoseJoinLeadsToAnotherCluster_Refuses(t *testing.T) {
 	other, mistaken := startSingleNode(t), startSingleNode(t)
 	grant := mistaken.acquire(t, "a")
 	mistaken.stop(t)
+	identity := func() string {
+		text, err := os.ReadFile(filepath.Join(mistaken.data, "node.json"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	before := identity()
+	startAsync(t, mistaken.data, mistaken.address, "--join", other.address).expectFailure(t, exitRemoved, "omit --join")
+	other.acquire(t, "a")
+	other.stop(t) // its silence must not undo the refusal
 	startAsync(t, mistaken.data, mistaken.address, "--join", other.address).expectFailure(t, exitRemoved, "omit --join")
 	start(t, mistaken.data, mistaken.address).expectGrants(t, grant)
-	other.acquire(t, "a")
+	if after := identity(); after != before {
+		t.Errorf("after a start without --join, node.json is %s, want %s again", after, before)
+	}
 }
 
 func TestServe_PathIsNotADirectory_Refuses(t *testing.T) {

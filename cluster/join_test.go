@@ -193,7 +193,7 @@ func TestJoin_NodeThatStaysAlone_RefusesOnlyASecondMember(t *testing.T) {
 		}
 		c.Add("n2")
 		n2 := c.Start("n2")
-		time.Sleep(time.Minute)
+		time.Sleep(5 * time.Second)
 		if waiting := n2.Status().Waiting; !hasMembers(1)() || !strings.Contains(waiting, "restart n1 without --cluster") {
 			t.Fatalf("n2 waits for %q, and the members are %+v; want n1 alone, and the remedy", waiting, c.Leader().Members())
 		}
@@ -210,5 +210,26 @@ func TestJoin_NodeThatStaysAlone_RefusesOnlyASecondMember(t *testing.T) {
 		c.Add("n3")
 		c.Start("n3")
 		c.Until("n3 joins", hasMembers(3))
+	})
+}
+
+func TestJoin_NodeThatStaysAlone_RemovesNoMemberThatItWouldNotAddAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		staysAlone := false
+		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.StaysAlone = staysAlone && cfg.ID == "n1" }})
+		c.Add("n2")
+		n2 := c.Start("n2")
+		c.Until("n2 joins", func() bool { return n2.Ready() == nil })
+		c.Stop("n2")
+		c.Stop("n1")
+		staysAlone = true
+		c.Start("n1")
+		c.Wipe("n2")
+		c.Start("n2") // would displace the non-voter
+		time.Sleep(5 * time.Second)
+		if members := c.Leader().Members().Members; len(members) != 2 {
+			t.Errorf("the members are %+v, want n1 and n2", members)
+		}
+		c.Close("n2") // it cannot catch up
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"leasehold/cluster/disk"
 	"leasehold/cluster/internal/replica"
 	"leasehold/transport"
 )
@@ -59,14 +60,42 @@ func (m *Manager) checkResponder(address string, h transport.Hello) error {
 }
 
 // ErrOtherCluster means that a node is a cluster of its own, although its --join leads to another cluster.
-var ErrOtherCluster = errors.New("--join leads to another cluster")
+var ErrOtherCluster = errors.New("--join has led to another cluster")
 
 // checkJoin handles a starting member whose --join leads to another cluster instead of its own. A node that
-// is alone must not start, because it would grant leases beside that cluster. Any other node only warns,
-// because the address may be outdated, and its own cluster may need its vote.
+// is alone must not start, because it would grant leases beside that cluster. It saves the address, so that
+// a restart during a silence does not undo the refusal. Any other node only warns, because the address may
+// be outdated, and its own cluster may need its vote.
 func (m *Manager) checkJoin(responses []probeResponse) error {
+	me, other := m.node.Identity(), m.otherClusterIn(responses)
+	isAlone := len(m.serversAtStart) == 1 && m.isOnlyVoter()
+	refused := ""
+	switch {
+	case slices.Contains(m.cfg.Join, me.RefusedJoin):
+		refused = me.RefusedJoin
+	case other == nil:
+	case isAlone && !isTrial(me.Founders, me.ClusterID):
+		refused = other.address
+	default:
+		m.node.Log.Warn("--join is ignored, because this node's data belongs to a different cluster; correct --join, or use an empty data directory to join that cluster",
+			"address", other.address, "its_cluster", other.hello.ClusterID, "own_cluster", me.ClusterID)
+	}
+	if refused != me.RefusedJoin {
+		if err := m.node.UpdateIdentity(func(id *disk.Identity) { id.RefusedJoin = refused }); err != nil {
+			return err
+		}
+	}
+	if refused == "" {
+		return nil
+	}
+	return fmt.Errorf("%w at %s, but this node is the only member of cluster %s. To join, use an empty data directory; to keep this node's cluster, omit --join",
+		ErrOtherCluster, refused, me.ClusterID)
+}
+
+// otherClusterIn returns the response of another cluster at an address of --join. It returns nil if there
+// is none, or if --join also leads to this node's own cluster.
+func (m *Manager) otherClusterIn(responses []probeResponse) (other *probeResponse) {
 	me := m.node.Identity()
-	var other *probeResponse
 	for _, r := range responses {
 		switch h := r.hello; {
 		case !slices.Contains(m.cfg.Join, r.address):
@@ -76,17 +105,7 @@ func (m *Manager) checkJoin(responses []probeResponse) error {
 			return nil
 		}
 	}
-	if other == nil {
-		return nil
-	}
-	isAlone := len(m.serversAtStart) == 1 && m.isOnlyVoter()
-	if isAlone && !isTrial(me.Founders, me.ClusterID) {
-		return fmt.Errorf("%w: %s belongs to cluster %s, but this node is the only member of cluster %s. To join, use an empty data directory; to keep this node's cluster, omit --join",
-			ErrOtherCluster, other.address, other.hello.ClusterID, me.ClusterID)
-	}
-	m.node.Log.Warn("--join is ignored, because this node's data belongs to a different cluster; correct --join, or use an empty data directory to join that cluster",
-		"address", other.address, "its_cluster", other.hello.ClusterID, "own_cluster", me.ClusterID)
-	return nil
+	return other
 }
 
 // noteListedLife lets a --cluster list use other names than the members advertise. If two of its
