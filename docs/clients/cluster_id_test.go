@@ -5,6 +5,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"leasehold/client"
@@ -57,6 +58,25 @@ func TestClients_BashUsesOnlyThePinnedCluster(t *testing.T) {
 	own, other := startCluster(t, 1), forbiddenProxy(t, startCluster(t, 1))
 	id := own.id(t)
 	c := inPinnedBash(t, "\ufeff "+id+"\r\n", other, redirector(t, id, other), redirector(t, id, "http://"+own.address))
+	c.expectOutput(t, "ran")
+	c.expectExit(t, exitDone)
+	own.wasReleased(t, "jobs/a")
+}
+
+// On a slow link, a check before each renewal would use up the time of that renewal.
+func TestClients_BashChecksTheClusterOfAServerOnce(t *testing.T) {
+	t.Parallel()
+	own := startCluster(t, 1)
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: own.address})
+	var hasGrant atomic.Bool
+	c := inPinnedBash(t, own.id(t), fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/renew" {
+			hasGrant.Store(true)
+		} else if r.URL.Path == "/livez" && hasGrant.Load() {
+			t.Error("the script has checked the cluster again")
+		}
+		node.ServeHTTP(w, r)
+	}))
 	c.expectOutput(t, "ran")
 	c.expectExit(t, exitDone)
 	own.wasReleased(t, "jobs/a")
