@@ -36,7 +36,7 @@ func demonstrate(ctx context.Context, s settings, out io.Writer) (r report, err 
 	defer keep(func() error { return os.RemoveAll(folder) })
 	s.sqlite = filepath.Join(folder, "results.db")
 	s.job = "report-" + time.Now().Format("20060102-150405.000") // a unique name for each run
-	records, err := s.openRecords()
+	records, err := s.openRecords(ctx)
 	if err != nil {
 		return r, err
 	}

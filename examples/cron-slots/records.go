@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"database/sql"
+	"errors"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/ncruces/go-sqlite3/driver"
@@ -32,16 +33,21 @@ type grant struct {
 	clusterID string
 }
 
-func (s settings) openRecords() (*records, error) {
-	r := &records{marks: sqlfence.Fence{Dialect: sqlfence.PostgreSQL, Table: "public.fence"}, job: s.job}
-	driver, source := "pgx", s.postgres
-	if source == "" {
-		r.marks, driver = sqlfence.Fence{Dialect: sqlfence.SQLite}, "sqlite3"
-		source = "file:" + s.sqlite + "?_txlock=immediate&_pragma=busy_timeout(5000)&_pragma=journal_mode(wal)"
+func (s settings) openRecords(ctx context.Context) (*records, error) {
+	if s.postgres == "" {
+		db, err := sql.Open("sqlite3", "file:"+s.sqlite+"?_txlock=immediate&_pragma=busy_timeout(5000)&_pragma=journal_mode(wal)")
+		return &records{db, sqlfence.Fence{Dialect: sqlfence.SQLite}, s.job}, err
 	}
-	var err error
-	r.db, err = sql.Open(driver, source)
-	return r, err
+	db, err := sql.Open("pgx", s.postgres)
+	if err != nil {
+		return nil, err
+	}
+	// The marks belong beside the tables that they protect.
+	var schema string
+	if err := db.QueryRowContext(ctx, "SELECT current_schema()").Scan(&schema); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return &records{db, sqlfence.Fence{Dialect: sqlfence.PostgreSQL, Table: schema + ".fence"}, s.job}, nil
 }
 
 func (r *records) close() error { return r.db.Close() }

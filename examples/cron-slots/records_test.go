@@ -11,7 +11,7 @@ import (
 
 func newRecords(t *testing.T) *records {
 	t.Helper()
-	r, err := settings{job: "test", sqlite: filepath.Join(t.TempDir(), "test.db")}.openRecords()
+	r, err := settings{job: "test", sqlite: filepath.Join(t.TempDir(), "test.db")}.openRecords(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,7 @@ const (
 
 // replicate is the main function of a replica. It campaigns for the lease until ctx is canceled.
 func (s settings) replicate(ctx context.Context, out io.Writer) error {
-	records, err := s.openRecords()
+	records, err := s.openRecords(ctx)
 	if err != nil {
 		return err
 	}
