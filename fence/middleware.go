@@ -35,7 +35,8 @@ type Config struct {
 	// ClusterID pins the cluster: a request is refused unless [ClusterHeader] contains this ID. If
 	// ClusterID is empty, tokens are compared regardless of their cluster.
 	ClusterID string
-	// MaxWait is how long a request may wait for writes with older tokens to finish.
+	// MaxWait is how long a request may wait for writes with older tokens to finish. It does not limit
+	// the request's own calls of LoadMark and SaveMark.
 	MaxWait time.Duration
 }
 

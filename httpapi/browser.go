@@ -20,11 +20,11 @@ func (s *Server) checkHost(r *http.Request) error {
 		return nil
 	}
 	if host := r.Header.Get(browser.PublishedHeader); host != "" {
-		return fmt.Errorf("%w: this node has no API keys, so a gateway must not publish it as %s; start the nodes with --keys, or let everyone in by starting the gateway with --insecure", errForbidden, utf8text.Clip(host))
+		return fmt.Errorf("%w: this node has no API keys, so a gateway must not publish it as %s; start the nodes with --keys, or let everyone in by starting the gateway with --allow-host %[2]s --insecure", errForbidden, utf8text.Clip(host))
 	}
 	if !s.insecure {
 		if host := browser.PublicHost(r, s.hostNames); host != "" {
-			return fmt.Errorf("%w: this node has no API keys, so it does not serve the public host name %s; use its address, or start the nodes with --keys or --insecure", errForbidden, utf8text.Clip(host))
+			return fmt.Errorf("%w: this node has no API keys, so it does not serve the public host name %s; use its address, or start the nodes with --keys, or with --insecure if only programs use that name", errForbidden, utf8text.Clip(host))
 		}
 	}
 	if host := browser.ForeignHost(r, s.hostNames); host != "" {

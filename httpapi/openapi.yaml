@@ -36,6 +36,8 @@ info:
       the key needs. `read` allows reads, `write` also allows writes to the key's names, and `admin` allows everything.
       `[]` marks a public endpoint. A request without a known key gets `components/responses/Unauthenticated`. A request
       whose key does not allow the endpoint or the name gets `components/responses/Forbidden`.
+    * On every path, a node without API keys responds with `components/responses/Forbidden` to a host name that it does
+      not serve. `docs/operate/security.md` has the rule.
     * A body has at most 64 KiB, and must arrive within 30 seconds. Headers above about 64 KiB get a 431 response in
       plain text. A node closes a connection if the headers do not arrive within 10 seconds, or after 2 minutes without a
       request.

@@ -24,7 +24,7 @@ func Check(servers []string, hasCA bool) error {
 		switch {
 		case usesTLS || loopback.Is(address):
 		case hasCA:
-			return fmt.Errorf("requests and their API key would be sent to http://%s without TLS, although a CA is set; "+
+			return fmt.Errorf("requests, and any API key, would be sent to http://%s without TLS, although a CA is set; "+
 				"remove http:// from the address, or set no CA if the server has no TLS", redact.Address(address))
 		case scheme == "":
 			return fmt.Errorf("the API key would be sent to %s without TLS; set the CA (--ca, LEASEHOLD_CA or Config.TLS), "+

@@ -235,7 +235,7 @@ func (c *cluster) reportOtherServers() {
 	servers := strings.TrimSpace(c.Getenv(serversVariable))
 	own := append(c.addresses(possibleNodes), c.gatewayAddress())
 	isOther := func(server string) bool {
-		server = strings.Replace(server, "localhost:", "127.0.0.1:", 1)
+		server = strings.Replace(strings.ToLower(server), "localhost:", "127.0.0.1:", 1)
 		return !slices.ContainsFunc(own, func(address string) bool { return strings.Contains(server, address) })
 	}
 	if servers == "" || !slices.ContainsFunc(strings.Split(servers, ","), isOther) {
