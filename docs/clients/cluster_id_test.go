@@ -5,7 +5,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"leasehold/client"
@@ -64,19 +63,24 @@ func TestClients_BashUsesOnlyThePinnedCluster(t *testing.T) {
 }
 
 // On a slow link, a check before each renewal would use up the time of that renewal.
-func TestClients_BashChecksTheClusterOfAServerOnce(t *testing.T) {
+func TestClients_BashRenewsAtAnotherServerWithoutACheck(t *testing.T) {
 	t.Parallel()
 	own := startCluster(t, 1)
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: own.address})
-	var hasGrant atomic.Bool
-	c := inPinnedBash(t, own.id(t), fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
+	first := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/renew" {
-			hasGrant.Store(true)
-		} else if r.URL.Path == "/livez" && hasGrant.Load() {
-			t.Error("the script has checked the cluster again")
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
 		}
 		node.ServeHTTP(w, r)
-	}))
+	})
+	second := fakeServer(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/livez" {
+			t.Error("the script has checked the cluster before a renewal")
+		}
+		node.ServeHTTP(w, r)
+	})
+	c := inPinnedBash(t, own.id(t), first, second)
 	c.expectOutput(t, "ran")
 	c.expectExit(t, exitDone)
 	own.wasReleased(t, "jobs/a")

@@ -55,16 +55,17 @@ send() { # send URL UNTIL OPTION…: sends one request with curl, and sets $answ
   answer=${answer%$'\n'*}
 }
 # admit URL UNTIL: fails unless the server belongs to the cluster that LEASEHOLD_CLUSTER_ID names. It
-# asks the server, because a proxy may drop the header with which a request names its cluster. It
-# asks each server only once, because a renewal on a slow link has no time for two requests.
+# asks the server, because a proxy may drop the header with which a request names its cluster. A
+# renewal on a slow link has no time for two requests, and no other cluster knows its grant. So after
+# the acquire, admit asks only the servers that it has found in another cluster.
 admit() {
   local base=${1%/v1/*} seen
-  [[ $cluster && $admitted != *" $base "* ]] || return 0
+  [[ $cluster && $1 == */v1/acquire || $foreign == *" $base "* ]] || return 0
   send "$base/livez" "$2" --include
   seen=$(sed -nE 's/^x-leasehold-cluster: *(\w+).*/\1/Ip' <<<"$answer")
-  [[ $seen == "$cluster" ]] && admitted+=" $base " && return
+  [[ $seen == "$cluster" ]] && return
   [[ $status == 000 ]] || answer="the response names no leasehold cluster"
-  [[ ! $seen ]] || mismatch="the node belongs to cluster $seen, but LEASEHOLD_CLUSTER_ID names cluster $cluster; set LEASEHOLD_SERVER to the nodes of that cluster, or unset LEASEHOLD_CLUSTER_ID to use another cluster on purpose"
+  [[ ! $seen ]] || foreign+=" $base " mismatch="the node belongs to cluster $seen, but LEASEHOLD_CLUSTER_ID names cluster $cluster; set LEASEHOLD_SERVER to the nodes of that cluster, or unset LEASEHOLD_CLUSTER_ID to use another cluster on purpose"
   return 1
 }
 
@@ -123,7 +124,7 @@ IFS=$' \t\r\n' read -rd '' base_port <<<"${base_port#"$bom"}"
 # The holder name is also the request ID, so it must be unique. It contains a UUID, because two
 # containers can have the same host name and process ID.
 read -r uuid </proc/sys/kernel/random/uuid || fail 125 "cannot read /proc/sys/kernel/random/uuid"; holder=bash-$HOSTNAME-$uuid
-grant="{\"name\":\"$1\",\"holder\":\"$holder\"" mismatch='' admitted=''
+grant="{\"name\":\"$1\",\"holder\":\"$holder\"" mismatch='' foreign=''
 now
 call /v1/acquire "$grant,\"ttl_ms\":$ttl,\"request_id\":\"$holder\"}" $((now + 10000)) "$grant,\"token\":[0-9]" ||
   fail 125 "no server returned a valid response; ${mismatch:-last response: $status $(detail)}"
