@@ -222,7 +222,7 @@ func TestServe_OnlyMemberWhoseJoinLeadsToAnotherCluster_Refuses(t *testing.T) {
 		return string(text)
 	}
 	before := identity()
-	startAsync(t, mistaken.data, mistaken.address, "--join", other.address).expectFailure(t, exitRemoved, "omit --join")
+	startAsync(t, mistaken.data, mistaken.address, "--join", other.address+","+startSingleNode(t).address).expectFailure(t, exitRemoved, "omit --join")
 	other.acquire(t, "a")
 	other.stop(t) // its silence must not undo the refusal
 	startAsync(t, mistaken.data, mistaken.address, "--join", other.address).expectFailure(t, exitRemoved, "omit --join")

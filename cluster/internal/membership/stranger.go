@@ -63,49 +63,54 @@ func (m *Manager) checkResponder(address string, h transport.Hello) error {
 var ErrOtherCluster = errors.New("--join has led to another cluster")
 
 // checkJoin handles a starting member whose --join leads to another cluster instead of its own. A node that
-// is alone must not start, because it would grant leases beside that cluster. It saves the address, so that
+// is alone must not start, because it would grant leases beside that cluster. It saves the addresses, so that
 // a restart during a silence does not undo the refusal. Any other node only warns, because the address may
 // be outdated, and its own cluster may need its vote.
 func (m *Manager) checkJoin(responses []probeResponse) error {
-	me, other := m.node.Identity(), m.otherClusterIn(responses)
+	me, others := m.node.Identity(), m.otherClustersIn(responses)
 	isAlone := len(m.serversAtStart) == 1 && m.isOnlyVoter()
-	refused := ""
-	switch {
-	case slices.Contains(m.cfg.Join, me.RefusedJoin):
-		refused = me.RefusedJoin
-	case other == nil:
-	case isAlone && !isTrial(me.Founders, me.ClusterID):
-		refused = other.address
-	default:
-		m.node.Log.Warn("--join is ignored, because this node's data belongs to a different cluster; correct --join, or use an empty data directory to join that cluster",
-			"address", other.address, "its_cluster", other.hello.ClusterID, "own_cluster", me.ClusterID)
+	mustRefuse := isAlone && !isTrial(me.Founders, me.ClusterID)
+	// A restored node has the old addresses in --join, so a stranger behind a name must not keep it down.
+	isRestored := isRestoredID(LifeID(me.Founders, me.ClusterID))
+	var refused []string
+	for _, address := range m.cfg.Join {
+		isAt := func(r probeResponse) bool {
+			return r.address == address && (!isRestored || isAddressOf(address, r.hello.Address))
+		}
+		if slices.Contains(me.RefusedJoin, address) || mustRefuse && slices.ContainsFunc(others, isAt) {
+			refused = append(refused, address)
+		}
 	}
-	if refused != me.RefusedJoin {
+	if !slices.Equal(refused, me.RefusedJoin) {
 		if err := m.node.UpdateIdentity(func(id *disk.Identity) { id.RefusedJoin = refused }); err != nil {
 			return err
 		}
 	}
-	if refused == "" {
-		return nil
+	if len(refused) > 0 {
+		return fmt.Errorf("%w at %s, but this node is the only member of cluster %s. To join, use an empty data directory; to keep this node's cluster, omit --join",
+			ErrOtherCluster, strings.Join(refused, ", "), me.ClusterID)
 	}
-	return fmt.Errorf("%w at %s, but this node is the only member of cluster %s. To join, use an empty data directory; to keep this node's cluster, omit --join",
-		ErrOtherCluster, refused, me.ClusterID)
+	if len(others) > 0 {
+		m.node.Log.Warn("--join is ignored, because this node's data belongs to a different cluster; correct --join, or use an empty data directory to join that cluster",
+			"address", others[0].address, "its_cluster", others[0].hello.ClusterID, "own_cluster", me.ClusterID)
+	}
+	return nil
 }
 
-// otherClusterIn returns the response of another cluster at an address of --join. It returns nil if there
-// is none, or if --join also leads to this node's own cluster.
-func (m *Manager) otherClusterIn(responses []probeResponse) (other *probeResponse) {
+// otherClustersIn returns the responses of other clusters at the addresses of --join. It returns none if
+// --join also leads to this node's own cluster.
+func (m *Manager) otherClustersIn(responses []probeResponse) (others []probeResponse) {
 	me := m.node.Identity()
 	for _, r := range responses {
 		switch h := r.hello; {
 		case !slices.Contains(m.cfg.Join, r.address):
 		case isOtherCluster(me, h):
-			other = &r
+			others = append(others, r)
 		case h.ClusterID == me.ClusterID && h.Incarnation != me.Incarnation: // A name may also lead to this node itself.
 			return nil
 		}
 	}
-	return other
+	return others
 }
 
 // noteListedLife lets a --cluster list use other names than the members advertise. If two of its
