@@ -31,7 +31,8 @@ const minZoom = 0.62;
 const headerHeight = 56;
 // A frame is requested this many milliseconds before it is due, because the browser waits for the display.
 const frameLead = 10;
-const repeatPeriod = 500;
+// The presses of a double click or a double tap are at most this many milliseconds and pixels apart.
+const [repeatPeriod, repeatDistance] = [500, 24];
 
 export const app = new App();
 const root = /** @type {HTMLElement} */ (document.getElementById('app'));
@@ -129,32 +130,45 @@ function onKey(event) {
   }
 }
 
-/** The time of the last click that has counted. */
-let clickedAt = 0;
+/** The last click that has counted, and the element that it hit. */
+let clicked = { at: -Infinity, x: 0, y: 0, element: /** @type {Element | null} */ (null) };
 
 /**
- * Makes a double click count as one click. The first click may have put another button under the pointer, or given
- * the same button a new meaning. Of a longer series, one click counts in each repeatPeriod. A control with the
- * attribute data-repeats receives every click.
+ * Reports whether an event repeats that click. Of a longer series, one click counts in each repeatPeriod.
+ * @param {MouseEvent} event
+ */
+function isRepeated({ type, detail, timeStamp, x, y }) {
+  const isSoon = timeStamp - clicked.at < repeatPeriod;
+  // The browser does not count clicks in a pointerdown event.
+  if (type === 'pointerdown') return isSoon && Math.hypot(x - clicked.x, y - clicked.y) < repeatDistance;
+  return detail === 2 || (detail > 2 && isSoon);
+}
+
+/**
+ * Makes a double click count as one click. The first click may have given a button a new meaning, or put another
+ * element under the pointer, which then receives nothing. A button with the attribute data-repeats may be repeated.
  * @param {MouseEvent} event
  */
 function ignoreRepeatedClick(event) {
   const target = /** @type {Element} */ (event.target);
-  const isRepeated = event.detail === 2 || (event.detail > 2 && event.timeStamp - clickedAt < repeatPeriod);
-  if (!isRepeated && event.type === 'click') clickedAt = event.timeStamp;
-  if (!isRepeated || target.closest('[data-repeats]')) return;
-  // Pressing a button would take the focus from where the first click has put it. Elsewhere, it selects a word.
-  if (event.type === 'mousedown' && !target.closest('button, .backdrop')) return;
-  event.preventDefault();
+  const element = target.closest('button, [role=slider]') ?? target;
+  if (!isRepeated(event)) {
+    if (event.type === 'click') clicked = { at: event.timeStamp, x: event.x, y: event.y, element };
+    return;
+  }
+  // Pressing a button would take the focus from where the first click has put it.
+  const selectsOrDrags = event.type !== 'click' && !element.matches('button');
+  if (element === clicked.element && (selectsOrDrags || element.matches('[data-repeats]'))) return;
   event.stopPropagation();
+  // Canceling a pointerdown event would suppress the mousedown event, which has the exact count.
+  if (event.type !== 'pointerdown') event.preventDefault();
 }
 
 restoreTheme();
 new ResizeObserver(resize).observe(document.documentElement);
 addEventListener('resize', resize);
 addEventListener('keydown', onKey);
-addEventListener('mousedown', ignoreRepeatedClick, { capture: true });
-addEventListener('click', ignoreRepeatedClick, { capture: true });
+for (const type of /** @type {const} */ (['pointerdown', 'mousedown', 'click'])) addEventListener(type, ignoreRepeatedClick, { capture: true });
 for (const type of ['pointermove', 'pointerdown', 'keydown']) addEventListener(type, () => { app.attendedAt = performance.now(); });
 addEventListener('hashchange', () => {
   app.route = parseRoute(location.hash);

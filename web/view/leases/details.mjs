@@ -188,19 +188,6 @@ function activity(lease, events) {
 }
 
 /**
- * A release can pass the lease to another request of this tab within milliseconds. To spare that grant,
- * each grant has its own buttons, and they ignore the second half of a double click.
- * @param {App} app
- * @param {string} label
- * @param {'renew' | 'release'} action
- * @param {LeaseState} lease
- */
-function holderButton(app, label, action, lease) {
-  const onclick = (/** @type {MouseEvent} */ event) => event.detail < 2 && actAsHolder(app, action, lease);
-  return h('button.btn', { key: `${action} ${lease.token}`, type: 'button', onclick }, label);
-}
-
-/**
  * @param {App} app
  * @param {string} name
  * @param {LeaseState | undefined} lease
@@ -208,7 +195,9 @@ function holderButton(app, label, action, lease) {
 function actions(app, name, lease) {
   const own = lease && app.leaseClient.owns(lease);
   return h('div.row.actions', null,
-    own && [holderButton(app, 'Renew', 'renew', lease), holderButton(app, 'Release', 'release', lease)],
+    own && button('Renew', () => actAsHolder(app, 'renew', lease), { key: 'renew', 'data-repeats': true }),
+    // A release can pass the lease to another request of this tab. With its own key, that grant's button does not inherit the focus.
+    own && button('Release', () => actAsHolder(app, 'release', lease), { key: `release ${lease.token}` }),
     h('a.btn', { href: formatRoute('events', { filter: leaseFilter(name) }) }, own ? 'Events' : 'Show all events'),
     lease?.state === 'held' && button('Revoke…', () => askToRevoke(app, lease), { key: 'revoke', class: 'danger push' }),
     !lease && button('Acquire…', () => askToAcquire(app, () => {}, leaseOfSlot(name) || name), { key: 'acquire', class: 'push' }));
