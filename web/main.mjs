@@ -170,6 +170,8 @@ addEventListener('resize', resize);
 addEventListener('keydown', onKey);
 for (const type of /** @type {const} */ (['pointerdown', 'mousedown', 'click'])) addEventListener(type, ignoreRepeatedClick, { capture: true });
 for (const type of ['pointermove', 'pointerdown', 'keydown']) addEventListener(type, () => { app.attendedAt = performance.now(); });
+// An error must not outlast the next attempt, which may succeed without a message.
+addEventListener('submit', () => { if (app.toast?.bad) app.toast = null; }, { capture: true });
 addEventListener('hashchange', () => {
   app.route = parseRoute(location.hash);
   app.redraw();

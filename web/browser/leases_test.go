@@ -144,6 +144,22 @@ func TestLeases_RefusedDurationIsExplainedInSeconds(t *testing.T) {
 	}
 }
 
+func TestFirstLease_ErrorEndsWithTheNextAttempt(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	p := open(t, c.leader().url)
+	p.expectStatus(400, "/v1/acquire")
+	p.waitForLeader(c)
+	p.fill("Time to live", "0.001")
+	p.click("Acquire lease")
+	p.waitForText(".toast.bad", "The TTL must be from")
+	p.fill("Time to live", "600")
+	p.click("Acquire lease")
+	p.waitForText(".lease.on", "jobs/nightly")
+	if shown := p.texts(".toast.bad"); len(shown) > 0 {
+		t.Errorf("after the lease was acquired, the UI still shows %q", shown)
+	}
+}
+
 func TestLeases_ValuesAreLabeledOnAPhone(t *testing.T) {
 	c := startCluster(t, 1, steady...)
 	token := c.acquire("jobs/nightly", "alice")
