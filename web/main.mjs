@@ -172,6 +172,7 @@ for (const type of /** @type {const} */ (['pointerdown', 'mousedown', 'click']))
 for (const type of ['pointermove', 'pointerdown', 'keydown']) addEventListener(type, () => { app.attendedAt = performance.now(); });
 // An error must not outlast the next attempt, which may succeed without a message.
 addEventListener('submit', () => { if (app.toast?.bad) app.toast = null; }, { capture: true });
+addEventListener('pagehide', () => app.run?.end());
 addEventListener('hashchange', () => {
   app.route = parseRoute(location.hash);
   app.redraw();

@@ -122,19 +122,48 @@ func TestManualMode_AdvisesNoRetryThatALimitPrevents(t *testing.T) {
 	}
 }
 
-func TestManualMode_OffersToRestoreUntilTheUserDrivesTheCluster(t *testing.T) {
+func TestManualMode_OffersToRestoreAfterTheUserHasContinuedByHand(t *testing.T) {
 	s := startStuckCluster(t)
 	s.waitForText(".notices", "Restore the cluster")
-	s.click("Acquire")
-	s.submitDialog("Acquire", nil)
-	s.waitFor("document.querySelector('dialog [role=alert]').textContent")
-	s.do(chromedp.Reload())
-	s.waitForText(".notices", "Restore the cluster")
-
 	s.showView("Cluster")
 	s.act(s.c.node("n3"), "Isolate")
 	s.waitForStatus("n3 cut off")
-	s.waitForNoText(".notices", "Restore the cluster")
+	s.waitForText(".notices", "links are cut")
+	s.waitForText(".notices", "a limit holds back the entries of n1")
+}
+
+func TestManualMode_OffersToRestoreIfAScenarioHasOnlySwitchedTheMode(t *testing.T) {
+	c := startScriptCluster(t, 3, steady...)
+	s := newStudent(t, c, c.node("n1").url)
+	// The response to the switch is held back, so that the dialog is hidden before the switch has ended.
+	eval[bool](s.page, `((send) => {
+	  const hidden = new Promise((resolve) => addEventListener('close', resolve, true));
+	  window.fetch = (url, options) => (url.endsWith('/v1/control') ? send(url, options).finally(() => hidden) : send(url, options));
+	})(fetch), true`)
+	s.startScenario("Split the network")
+	s.submitDialog("Switch to manual mode", nil)
+	s.click("Hide")
+	s.waitForText(".notices", "by itself: there is no leader. Restore the cluster")
+	s.do(chromedp.Reload())
+	s.waitForText(".notices", "by itself: there is no leader. Restore the cluster")
+}
+
+func TestManualMode_OffersNoRestoreDuringPlayOnANewCluster(t *testing.T) {
+	c := newScriptCluster(t, 3, steady...)
+	c.run("start 3 --manual")
+	s := newStudent(t, c, c.node("n1").url)
+	check := func(status ...string) {
+		t.Helper()
+		s.waitForStatus(status...)
+		if notices := s.texts(".notices"); strings.Contains(strings.Join(notices, " "), "Restore the cluster") {
+			t.Errorf("with the status %q, the notices are %q, want no offer to restore the cluster", status, notices)
+		}
+	}
+	check("No leader", "3 of 3 nodes up")
+	s.act(c.node("n1"), "Time out now")
+	check("Leader: n1")
+	s.act(c.node("n3"), "Isolate")
+	check("n3 cut off")
 }
 
 func TestModeSwitch_WithoutProcessControlShowsTheCommand(t *testing.T) {

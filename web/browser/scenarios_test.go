@@ -165,3 +165,18 @@ func TestCrashScenario_RestoresTheClusterWhenEndedEarly(t *testing.T) {
 	p.click("End scenario")
 	checkHealthy(t, c, p)
 }
+
+func TestCrashScenario_RestoresTheClusterWhenItsPageIsLeft(t *testing.T) {
+	c := startScriptCluster(t, 3, steady...)
+	p := open(t, c.others(c.leader())[0].url)
+	p.waitForStatus("Leader: ", "3 of 3 nodes up")
+	p.expectStatus(http.StatusServiceUnavailable, "/v1/")
+	p.expectDown(c.nodes...) // the reloaded page may poll the old leader before it has started
+
+	p.startScenario("Crash the leader")
+	p.reachStep(1)
+	p.clickOn(".guide .main")
+	p.reachStep(2)
+	p.do(chromedp.Reload())
+	checkHealthy(t, c, p)
+}

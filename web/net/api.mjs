@@ -21,6 +21,7 @@ import { storage } from './storage.mjs';
  * @property {object} [body]
  * @property {AbortSignal} [signal]
  * @property {boolean} [poll] Whether the request is a poll. Behind a gateway, polls have their own connections.
+ * @property {boolean} [keepalive] Whether the request continues after the page has been closed.
  * @property {number} [timeout] In milliseconds. The default is ten seconds.
  */
 
@@ -187,7 +188,7 @@ export class Api {
    * @param {string} path
    * @param {Options} options
    */
-  async open(id, path, { body, method = body ? 'POST' : 'GET', signal, poll } = {}) {
+  async open(id, path, { body, method = body ? 'POST' : 'GET', signal, poll, keepalive } = {}) {
     if (this.locked || !this.canReach(id)) throw new Error(`cannot send a request to ${id}`);
     const connection = this.#connections.get(id) ?? new AbortController();
     this.#connections.set(id, connection);
@@ -197,6 +198,7 @@ export class Api {
       headers: { ...(key && { 'X-Leasehold-Key': key }), ...(body && { 'Content-Type': 'application/json' }) },
       body: body && JSON.stringify(body),
       signal: signal ? AbortSignal.any([signal, connection.signal]) : connection.signal,
+      keepalive,
       redirect: 'manual',
       credentials: poll ? this.#pollCredentials : 'same-origin',
     });

@@ -117,8 +117,9 @@ export class Poller {
     const silences = action === 'kill' || action === 'pause';
     const send = async () => {
       const sentAt = performance.now();
+      const keepalive = action === 'start'; // A scenario restarts the node that it has killed even while its tab closes.
       /** @type {import('./api.mjs').Result<{state: string}>} */
-      const result = await this.api.request(operator, '/v1/control', { body: { node: id, action }, timeout: 60_000 });
+      const result = await this.api.request(operator, '/v1/control', { body: { node: id, action }, timeout: 60_000, keepalive });
       if (!result.ok) return result;
       const { state } = result.body;
       record(this.history, { type: 'process', id, state, commanded: silences, sentAt, at: performance.now() });

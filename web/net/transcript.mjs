@@ -17,7 +17,7 @@ const storageName = 'leasehold-transcript';
 /** Converts a time of the page into one that stays valid after a reload. */
 const absolute = (t = performance.now()) => performance.timeOrigin + t;
 
-/** @typedef {{text: string, isRequest?: boolean}} Entry An action, a gap, or a client's request, which has `isRequest`. */
+/** @typedef {{text: string}} Entry An action, a gap, or a client's request. */
 
 /** @param {Entry | undefined} entry */
 const isCommand = (entry) => entry?.text.startsWith('# Incomplete') === false;
@@ -46,8 +46,8 @@ export class Transcript {
   /** Whether the user has acted since the list began, and since the last scenario. */
   get isPlaying() { return isCommand(this.#state.entries.at(-1)); }
 
-  /** Like isPlaying, but a client's request does not count, because it changes neither a process nor a fault. */
-  get isDriving() { return isCommand(this.#state.entries.findLast(({ isRequest }) => !isRequest)); }
+  /** Whether the user has acted, and the list explains everything since the cluster was new. */
+  get isComplete() { return this.isPlaying && this.#state.entries.every(isCommand); }
 
   clear() { this.#save({ entries: [] }); }
 
@@ -108,7 +108,7 @@ export class Transcript {
    * @param {Promise<R>} response
    */
   async addCurl(command, response) {
-    const entry = this.#add({ text: `${command} &`, isRequest: true });
+    const entry = this.#add({ text: `${command} &` });
     this.inFlight++;
     const result = await response;
     this.inFlight--;

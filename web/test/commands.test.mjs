@@ -95,17 +95,15 @@ test('actions are listed in the order of sending, and only if the cluster accept
   assert.deepEqual(reload().lines, ['first', 'second']);
 });
 
-test('only an action that the cluster may accept counts as driving it', async (t) => {
+test('the list is complete from the first accepted action until a scenario acts', async (t) => {
   const { transcript, reload } = open(t);
   await transcript.addAction('refused', Promise.resolve(failed(409, 'is_leader')));
-  assert.deepEqual([transcript.isPlaying, transcript.isDriving], [false, false]);
-  await transcript.addRequest('n1', 'acquire', {}, Promise.resolve(ok));
-  assert.deepEqual([reload().isPlaying, reload().isDriving], [true, false]);
+  assert.deepEqual([transcript.isPlaying, transcript.isComplete], [false, false]);
   await transcript.addAction('kill', Promise.resolve(ok));
-  await transcript.addRequest('n1', 'acquire', {}, Promise.resolve(ok));
-  assert.equal(reload().isDriving, true);
+  assert.equal(reload().isComplete, true);
   transcript.addGap('a scenario has acted on the cluster');
-  assert.equal(transcript.isDriving, false);
+  await transcript.addAction('start', Promise.resolve(ok));
+  assert.deepEqual([reload().isPlaying, reload().isComplete], [true, false]);
 });
 
 test('a request is listed when it is sent, and runs in the background unless the user has waited for it', async (t) => {

@@ -102,19 +102,22 @@ function switchTheme() {
 }
 
 /**
- * Says what a scenario, or anything else but the user's play in this tab, has left behind in manual mode.
+ * Offers to end manual mode, and says what a scenario or anybody else has left behind. A new cluster needs no offer.
  * @param {App} app
  */
 function leftovers(app) {
-  const { nodes, faults } = app.cluster;
+  const { nodes, faults, leader, term } = app.cluster;
   const limited = [...new Set(faults.filter(({ fault }) => fault.fault === 'entry_limit').map(({ node }) => node))];
   const limits = `${limited.length > 1 ? 'limits hold' : 'a limit holds'} back the entries of ${list(limited)}`;
   const parts = new Set([
     ...nodes.filter((node) => !isUp(node) && node.presence !== 'unknown').map(({ id, presence }) => `${id} is ${presence}`),
     ...faults.map(({ node, fault }) => (fault.fault === 'entry_limit' ? limits : fault.fault === 'cut' ? 'links are cut' : `${node} has a fault`)),
   ]);
+  if (parts.size === 0 && term <= 1) return null;
+  if (!leader) parts.add('there is no leader');
+  const details = parts.size > 0 ? `: ${list([...parts])}` : '';
   const restore = () => offerMode(app, false, 'In automatic mode, the nodes elect a leader and serve clients by themselves.');
-  return parts.size > 0 && [`The cluster is in manual mode, and will not recover by itself: ${list([...parts])}. `, button('Restore the cluster…', restore)];
+  return [`The cluster is in manual mode, and will not recover from a failure by itself${details}. `, button('Restore the cluster…', restore)];
 }
 
 /**
@@ -150,7 +153,7 @@ export function notices(app) {
       `This page came from ${api.home}, which ${isHomeDown ? 'is down' : 'the scenario may kill'}. If a reload fails, open the web UI at `,
       mirrors.map(({ address }, i) => [i > 0 && ' or ', linkTo(address)]), '.',
     ],
-    cluster.manual && up.length > 0 && !run && !poller.restarting && !app.transcript.isDriving && leftovers(app),
+    cluster.manual && up.length > 0 && !run && !poller.restarting && !app.transcript.isComplete && leftovers(app),
     run && route.view !== run.scenario.view &&
       [`The scenario “${run.scenario.name}” is still running. `, h('a', { href: formatRoute(run.scenario.view) }, 'Return to it'), '.'],
     diverged && `The nodes have different states at index ${diverged.applied_index}. This is a bug or a damaged disk.`,
