@@ -38,6 +38,7 @@ func TestUI_StaysAtTheAddressOfATunnel(t *testing.T) {
 		url := viaLocalhost(openTunnel(t, n.Address).address)
 		p := open(t, url)
 		p.waitForText(".notices", "the browser can reach only "+n.ID)
+		p.waitForText(".notices", "gateway --server "+n.Address)
 		p.waitForStatus("Leader: "+leader.ID, "3 of 3 nodes up")
 		if n == leader {
 			checkLeases(p, c, "jobs-")

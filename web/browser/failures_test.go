@@ -90,7 +90,7 @@ func TestUI_ReportsTheLossOfTheQuorum(t *testing.T) {
 	p.waitForStatus("3 of 5 nodes up", "Leader: "+leader.ID)
 	p.waitForNode(followers[0], "Unreachable") // only process control can confirm a crash
 	p.clickOn(".node[data-node=" + followers[0].ID + "]")
-	p.waitForText(".menu", "Requires --lab-control")
+	p.waitForText(".menu", "Do this on the node’s machine")
 	p.clickOn(".backdrop")
 	followers[2].kill()
 	p.waitForStatus("2 of 5 nodes up", "No quorum")

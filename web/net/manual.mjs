@@ -58,7 +58,7 @@ export async function switchMode(poller, manual) {
   if (nodes().some(isSwitched) && nodes().every((node) => isSwitched(node) || !node.responds)) return done;
 
   const operator = poller.operatorFor('');
-  if (!operator) return { ok: false, status: 503, body: { code: 'out_of_reach', detail: 'No responding node runs with --lab-control, so the web UI cannot restart the cluster.' } };
+  if (!operator) return { ok: false, status: 503, body: { code: 'out_of_reach', detail: 'No node that can restart the cluster responds.' } };
   const action = manual ? 'manual' : 'automatic';
   const late = () => nodes().filter((node) => !isSwitched(node) || node.status?.role === 'starting').map(({ id }) => id);
   poller.restarting = true;

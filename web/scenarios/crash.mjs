@@ -5,7 +5,6 @@ import { clusterAt } from '../model/cluster.mjs';
 import { milestones } from '../model/milestones.mjs';
 import { halfway, recordElection } from '../model/recording.mjs';
 import { duration, failureText, list } from '../model/words.mjs';
-import { labAdvice } from '../net/commands.mjs';
 import { must, ScenarioError } from './guide.mjs';
 import { awaitTraces, isWhole, labObstacle, nextLeader, stableLeader } from './raft.mjs';
 
@@ -32,11 +31,7 @@ export const crash = {
     ['The new leader takes over', 'It commits a no-op and a lead entry. A failover ends no lease: holders and tokens stay, and every TTL restarts.'],
   ],
 
-  obstacle(app) {
-    const control = 'This scenario kills a real process, so the nodes must run with --lab-control.';
-    const healthy = 'This scenario needs a healthy cluster. First restart, resume or reconnect the other nodes by clicking them.';
-    return labObstacle(app) || (app.cluster.control ? '' : `${control} ${labAdvice(app.api)}`) || (isWhole(app.cluster) ? '' : healthy);
-  },
+  obstacle: (app) => labObstacle(app) || crashObstacle(app.cluster),
 
   async play(app, run) {
     const { player, poller, history } = app;
@@ -66,6 +61,15 @@ export const crash = {
     }
   },
 };
+
+/** @param {import('../model/cluster.mjs').Cluster} cluster */
+function crashObstacle(cluster) {
+  const { control, manual } = cluster;
+  if (!isWhole(cluster)) return `This scenario needs a healthy cluster. First restart, resume or reconnect the other nodes${control ? ' by clicking them' : ''}.`;
+  // In manual mode, no election would follow a crash. The offer to switch the mode says what to do.
+  if (control || manual) return '';
+  return 'The web UI cannot kill the processes of this cluster. Stop the leader’s process yourself with “kill -9”, wait for a new leader, and click “Replay last election”.';
+}
 
 /**
  * Describes the steps 2 to 5 with the facts of a recorded election.

@@ -49,7 +49,7 @@ export const scripted = (script) => ({
   manual: true,
   kills: kills(script),
   steps: [...script.steps, ...script.endings?.[0].steps ?? []].map(({ ask }) => ask),
-  obstacle: (app) => labObstacle(app) || sizeObstacle(app, script) || controlObstacle(app.cluster, script),
+  obstacle: (app) => labObstacle(app) || controlObstacle(app.cluster, script) || sizeObstacle(app, script),
   play: (app, run) => new Performance(app, run, script).play(),
 });
 
@@ -74,7 +74,7 @@ function sizeObstacle({ api, cluster: { nodes } }, { anySize }) {
  */
 function controlObstacle({ control, nodes }, script) {
   if (control) return '';
-  if (kills(script)) return 'This scenario kills real processes, so the nodes must run with --lab-control, as those of a local cluster do.';
+  if (kills(script)) return 'This scenario kills real processes, which the web UI cannot do in this cluster. Run it in a local cluster of five nodes instead.';
   return nodes.every((node) => node.presence === 'up') ? '' : 'This scenario needs all nodes. First start or resume the nodes that are down.';
 }
 

@@ -5,7 +5,7 @@ import { host } from '../model/host.mjs';
 import { formatRoute } from '../model/route.mjs';
 import { count, list } from '../model/words.mjs';
 import { isOpenedAt } from '../net/api.mjs';
-import { clusterCommand, program } from '../net/commands.mjs';
+import { clusterCommand, program, quote } from '../net/commands.mjs';
 import { storage } from '../net/storage.mjs';
 import { button, iconButton } from './controls.mjs';
 import { h } from './dom.mjs';
@@ -141,7 +141,10 @@ export function notices(app) {
   const lines = [
     api.locked && 'The nodes require an API key. Enter one with the key button above.',
     refusal && `The requests of the web UI are refused: ${refusal}.`,
-    home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI through `, h('code', null, `${program(api)} gateway`), '.'],
+    home && history.only && [
+      `At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI at that node’s own address, ${home.address}, or through `,
+      h('code', null, `${program(api)} gateway --server ${quote(home.address)}`), '.',
+    ],
     allSilent && host.isPlayground && !poller.restarting && 'No node responds. In the Cluster view, click a node to restart or resume it.',
     allSilent && !host.isPlayground && [
       start ? ['No node responds. Resume the nodes if they are paused, or start them again with ', h('code', null, start), '.']

@@ -29,7 +29,7 @@ export function offerMode(app, manual, reason, { title, cancel } = {}) {
     body: [
       h('p', null, reason),
       h('p', null, `The switch${title ? ` to ${nameOf(manual)}` : ''} restarts all nodes${someDown ? ', including those that are down or paused,' : ''} and ends all faults and limits. The nodes keep their logs and leases.`),
-      !able && h('p', null, `The web UI cannot restart nodes without --lab-control. Restart them ${manual ? 'with' : 'without'} --lab-manual${command ? ':' : '.'}`),
+      !able && h('p', null, `The web UI cannot restart these nodes. Restart them ${manual ? 'with' : 'without'} --lab-manual${command ? ':' : '.'}`),
     ],
     command: command ? () => command : undefined,
     confirm: able ? `Switch to ${nameOf(manual)}` : undefined,

@@ -52,7 +52,7 @@ function itemsOf(app, node) {
     const command = nodeCommand(api, action, id, operator === id ? undefined : operator);
     if (operator && operator !== id) return { icon: symbol, name, detail, send: () => transcript.addAction(command, poller.control(id, action)) };
     if (command) return { icon: symbol, name, detail: 'Click to copy the command', command };
-    return { icon: symbol, name, detail: operator ? 'Requires another running node' : 'Requires --lab-control' };
+    return { icon: symbol, name, detail: operator ? 'Requires another running node' : 'Do this on the node’s machine' };
   };
   const crash = control('crash', 'Crash', host.isPlayground ? 'It keeps only its disk' : 'Kill the process (SIGKILL)', 'kill');
   const pause = control('pause', 'Pause', host.isPlayground ? 'Freeze it with its memory intact' : 'Freeze the process (SIGSTOP)', 'pause');
