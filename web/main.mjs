@@ -87,7 +87,7 @@ function draw() {
     h('div.toasts', { role: 'status' }, app.toast && h('p.row.toast', { class: app.toast.bad && 'bad' },
       h('span', null, app.toast.text), iconButton('close', 'Dismiss', () => { app.toast = null; }))),
   ]);
-  const title = `${headline(app.cluster)[0].text} · leasehold`;
+  const title = `${headline(app.cluster, { refusal: app.poller.refusal })[0].text} · leasehold`;
   if (title !== drawnTitle) document.title = drawnTitle = title;
   // A frame that takes the focus would scroll the page around it.
   const mayFocus = window.top === window || document.hasFocus();

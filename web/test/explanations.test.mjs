@@ -102,7 +102,7 @@ for (const [name, size, scene, caption, header] of [
   ['the leader receives nothing', 3, (n1) => void cut(n1, 'in'), /^The leader n1 reaches only 1 of 3 voters/, /^Leader: n1/],
   ['a follower receives nothing', 3, (n1, n2) => void cut(n2, 'in'), /^A cut link keeps the leader n1 from replicating to n2\./, /^Leader: n1/],
   ['only the link to the leader is cut', 3, (n1, n2) => void cut(n2, 'both', 'n1'), /^A cut link keeps the leader n1 from replicating to n2\./, /^Leader: n1/],
-  ['no node responds', 3, (...nodes) => nodes, /^No node responds to the web UI/, /^No node responds/],
+  ['no node responds', 3, (...nodes) => nodes, /^The web UI gets no report/, /^No node responds/],
   ['an entry was overwritten', 3, overwrite, /^Overwritten entry \(§5.3\): n2 replaced the uncommitted entry 4 of term 1/, /^Leader: n1/],
   ['a client has written since', 3, (n1, n2) => void [overwrite(n1, n2), n1.append(1500, 5, 2, 'acquire')], /^All nodes commit/, /^Leader: n1/],
 ]) {

@@ -38,3 +38,11 @@ test('a lab node with an empty trace is waiting for its cluster to form', () => 
   poll(history, 'n1', { role: 'starting', term: 0, leader: null, cluster_id: '', peers: [] }, { body, sentAt: 1000, at: 1010 });
   assert.equal(summary(history), 'The cluster is forming');
 });
+
+test('a refusal is reported only while no node is up', () => {
+  const history = newHistory();
+  const first = () => headline(clusterAt(history, 1100), { refusal: 'the key needs TLS' })[0].text;
+  assert.equal(first(), 'Requests are refused');
+  poll(history, 'n1');
+  assert.equal(first(), 'Leader: n1');
+});

@@ -22,11 +22,12 @@ const tabs = [['cluster', 'Cluster'], ['leases', 'Leases'], ['fencing', 'Fencing
 /**
  * Summarizes the cluster. The first part is the most important.
  * @param {Cluster} cluster
- * @param {boolean} replaying
+ * @param {{replaying?: boolean, refusal?: string}} state The refusal says why the latest poll was refused.
  * @returns {{text: string, bad?: boolean}[]}
  */
-export function headline(cluster, replaying = false) {
+export function headline(cluster, { replaying = false, refusal = '' } = {}) {
   const { nodes, leader, groups, faults, manual, slow } = cluster;
+  if (refusal && !nodes.some(isUp)) return [{ text: 'Requests are refused', bad: true }];
   // A node whose first poll is still in flight must not be counted as down.
   const awaited = !replaying && nodes.some((node) => node.presence === 'unknown' && !node.status);
   if (nodes.every((node) => node.presence === 'unknown') || (awaited && !leader)) return [{ text: 'Connecting…' }];
@@ -67,7 +68,7 @@ export function headline(cluster, replaying = false) {
  */
 export function header(app, cluster) {
   const replaying = cluster !== app.cluster;
-  const parts = headline(cluster, replaying);
+  const parts = headline(cluster, { replaying, refusal: app.poller.refusal });
   const logo = [circle(12, 12, 9.5, 'no-fill stroke-wire', stroke(4)), path('M12 2.5A9.5 9.5 0 1 1 2.5 12', 'no-fill round stroke-ink', stroke(4))];
   return h('header', null,
     h('h1', null, h('a.row.brand', { href: '#cluster' }, drawing(24, 24, logo), 'leasehold')),

@@ -35,7 +35,7 @@ export function footnote(logs, conflict) {
   if (node && replication && !ballot && node !== replication.leader) return followerNote(replication.leader.id, node.id);
   if (logs.parts) return note('Compared with the paper', logs.parts);
   if (logs.scripted) return 'Select a log cell to read its entry.';
-  if (!cluster.nodes.some(isUp)) return 'No node responds to the web UI, so these logs may be out of date.';
+  if (!cluster.nodes.some(isUp)) return 'The web UI gets no report from any node, so these logs may be out of date.';
   const splitVote = ballot && splitVoteNote(cluster, ballot);
   if (splitVote) return splitVote;
   if (whyNoQuorum(cluster)) return noQuorumNote(cluster);
