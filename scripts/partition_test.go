@@ -102,6 +102,46 @@ func TestPartition_LastsUntilItIsHealed(t *testing.T) {
 	await(t, "n1 to catch up", func() bool { return c.status(t, "n1").CommitIndex >= index })
 }
 
+func TestPartition_HealedInPartDoesNotReturn(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "partition", "n1,n2").expect(t, 0)
+
+	// These requests reconnect n1, as the web UI does.
+	c.send(t, "n3", "POST", "/v1/faults", `{"fault":"cut","peers":["n2"],"duration_ms":86400000}`).expect(t, 200)
+	c.send(t, "n3", "DELETE", "/v1/faults/f1", "").expect(t, 200)
+	c.send(t, "n1", "DELETE", "/v1/faults", "").expect(t, 200)
+	status := c.do(t, "status")
+	status.expect(t, 0, "these links are cut: n2-n3\n", "scripts/cluster.sh heal")
+	if strings.Contains(status.text, "partitioned") {
+		t.Errorf("status reports a partition, although n1 reaches every node:\n%s", status.text)
+	}
+
+	// The only node that keeps running still has its whole cut.
+	c.do(t, "kill", "n1,n3").expect(t, 0)
+	c.do(t, "start", "n1", "n3").expect(t, 0, "these links are cut: n2-n3\n")
+	c.expectCuts(t, "n1:", "n2:n3", "n3:")
+}
+
+func TestStart_DoesNotWaitForANodeThatOthersHaveCutOff(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "kill", "n3").expect(t, 0)
+	for _, node := range []string{"n1", "n2"} {
+		c.send(t, node, "POST", "/v1/faults", `{"fault":"cut","peers":["n3"],"duration_ms":600000}`).expect(t, 200)
+	}
+	c.do(t, "start", "n3").expect(t, 0, "these links are cut: n1-n3, n2-n3\n")
+}
+
+func TestPartition_IncludesANodeThatIsAddedLater(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "isolate", "n3").expect(t, 0)
+	c.do(t, "add").expect(t, 0)
+	c.do(t, "status").expect(t, 0, "partitioned: n3 | n1 n2 n4")
+	c.expectCuts(t, "n4:n3")
+}
+
 func TestPartition_WithRolesAndNodesThatAreDown(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs about forty commands on five nodes")

@@ -49,6 +49,7 @@ export class Script {
    */
   control(action, id) {
     return this.#inTurn(async () => {
+      if (action === 'kill' || action === 'pause') await this.#forgetHealedPartition(); // the remaining nodes may not show it
       const { state } = nodes.get(id) ?? {};
       if (action === 'kill') this.#signal(id, action);
       if (action === 'pause' && state === 'running') this.#pause(id);
@@ -162,12 +163,14 @@ export class Script {
     return must(result).faults.filter(({ fault }) => fault === kind);
   }
 
-  /** The web UI can heal the cuts too. A partition has ended if some nodes run, and none of them has its cut. */
+  /** The web UI can heal the cuts too. A partition has ended if a responding node lacks one of its cuts. */
   async #forgetHealedPartition() {
     if (this.#side.length === 0) return;
-    const witnesses = nodesThatAre('running').filter((id) => !this.#pending.has(id));
-    const cuts = await Promise.all(witnesses.map((id) => this.#faultsOf(id, 'cut')));
-    if (witnesses.length > 0 && !cuts.flat().some((fault) => fault.duration_ms === day)) this.#side = [];
+    for (const id of nodesThatAre('running').filter((one) => !this.#pending.has(one))) {
+      const cuts = await this.#faultsOf(id, 'cut').catch(() => null); // a silent node must not prevent its own crash
+      const isCut = (/** @type {string} */ peer) => cuts?.some(({ peers }) => peers?.includes(peer) ?? true);
+      if (cuts && !this.#opposite(id).every(isCut)) this.#side = [];
+    }
   }
 
   /**

@@ -83,26 +83,6 @@ func TestEvents_ButtonOfALeaseShowsOnlyThatLease(t *testing.T) {
 	p.waitFor(textsOf+".join() === %s", "#events .index", fmt.Sprint(token))
 }
 
-func TestEvents_PartitionLastsUntilItsLastCutEnds(t *testing.T) {
-	c := startScriptCluster(t, 5, steady...)
-	p := open(t, c.node("n3").url)
-	p.waitForStatus("5 of 5 nodes up")
-	c.run("partition n1,n2")
-	p.waitForStatus("n1 and n2 cut off")
-	// Reconnect ends the cuts that the web UI knows, so it must have seen the cut of every node.
-	eval[bool](p, "import(document.querySelector('script[type=module]').src).then(({ app }) => Boolean(window.webUI = app))")
-	p.waitFor("webUI.cluster.faults.length === 5")
-	p.act(c.node("n1"), "Reconnect")
-	p.waitForStatus("1 fault")
-	p.saveThemes("healed-in-part")
-	p.showView("Events")
-	p.waitForText("#events", "The partition has healed in part")
-	p.waitForNoText("#events", "The partition has ended")
-
-	c.run("heal")
-	p.waitForText("#events", "The partition has ended")
-}
-
 func TestEvents_StreamResumesOnAnotherNode(t *testing.T) {
 	c := startCluster(t, 3)
 	p := open(t, c.leader().url+"/#events&filter=acquired")

@@ -32,6 +32,7 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
 
 /**
  * A fault that ends early ends when it was last seen. Its end is `vague` if the next status came much later.
+ * If that status has a new fault of the same kind, the old fault lasts until the new one begins, because no report shows a gap.
  * @typedef {{node: string, fault: Fault, from: number, to: number, listedAt: number, vague?: boolean}} FaultSpan
  */
 
@@ -344,16 +345,21 @@ function followLife(history) {
 function followFaults(history, { id: node, faults = [], uptime_ms: uptime }, previousAt, at) {
   const restarted = at - uptime > previousAt;
   const active = history.faults.filter((span) => span.node === node && span.to > previousAt);
-  for (const span of active) {
-    const endedEarly = restarted || (span.to > at && !faults.some(({ id }) => id === span.fault.id));
-    if (endedEarly) Object.assign(span, { to: Math.min(span.to, Math.max(previousAt, span.from + 1)), vague: at - previousAt > precision });
-  }
+  const begun = [];
   for (const fault of faults) {
     const to = at + fault.remaining_ms;
     const span = !restarted && active.find((known) => known.fault.id === fault.id);
     if (span) Object.assign(span, { to, listedAt: at });
-    else history.faults = [...history.faults, { node, fault, from: to - fault.duration_ms, to, listedAt: at }].slice(-maxSpans);
+    else begun.push({ node, fault, from: to - fault.duration_ms, to, listedAt: at });
   }
+  for (const span of active) {
+    const endedEarly = restarted || (span.to > at && !faults.some(({ id }) => id === span.fault.id));
+    if (!endedEarly) continue;
+    const successor = restarted ? undefined : begun.find(({ fault }) => fault.fault === span.fault.fault);
+    const end = Math.max(previousAt, span.from + 1, successor?.from ?? -Infinity);
+    Object.assign(span, { to: Math.min(span.to, end), vague: !successor && at - previousAt > precision });
+  }
+  if (begun.length > 0) history.faults = [...history.faults, ...begun].slice(-maxSpans);
 }
 
 /**

@@ -164,7 +164,16 @@ const cutLinks = ({ nodes, faults }) => nodes
   .filter(([a, b]) => isCut(faults, a, b) || isCut(faults, b, a));
 
 /**
- * Reports the cuts that divide the cluster as a split, and all other faults one by one.
+ * Reports whether a message from some node to another is cut in one state of the cluster, but not in the other state.
+ * @param {Cluster} one
+ * @param {Cluster} other
+ */
+const cutsMore = ({ nodes, faults }, other) =>
+  nodes.some(({ id: from }) => nodes.some(({ id: to }) => from !== to && isCut(faults, from, to) && !isCut(other.faults, from, to)));
+
+/**
+ * Reports the cuts that divide the cluster as a split, and all other faults one by one. A link can have several
+ * cuts, which may replace each other, so cuts are reported only if they change which links work.
  * @param {History} history
  * @returns {Milestone[]}
  */
@@ -179,17 +188,23 @@ function ofFaults(history) {
     .sort((a, b) => a.t - b.t);
   found.push(...edges.filter(({ span }) => span.fault.fault !== 'cut'));
   for (let cuts = edges.filter(({ span }) => span.fault.fault === 'cut').slice(-64); cuts.length > 0;) {
-    const { t, kind, bound } = cuts[0];
-    const end = cuts.findIndex((edge) => edge.kind !== kind || edge.t - t >= sameMoment);
+    const { t, bound } = cuts[0];
+    // A cut that begins and ends within one moment still counts, so its end belongs to the next moment.
+    const end = cuts.findIndex((edge) => edge.t - t >= sameMoment || (edge.kind === 'healed' && edge.span.from >= t));
     const together = end < 0 ? cuts : cuts.slice(0, end);
     cuts = cuts.slice(together.length);
-    const cluster = clusterAt(history, together[together.length - 1].t + 0.01);
-    const [before, after, stillCut] = [sidesOf(clusterAt(history, t - 0.01)), sidesOf(cluster), cutLinks(cluster)];
+    const [earlier, later] = [clusterAt(history, t - 0.01), clusterAt(history, together[together.length - 1].t + 0.01)];
+    const healing = !cutsMore(later, earlier);
+    if (healing && !cutsMore(earlier, later)) {
+      found.push(...together.filter(({ span }) => span.fault.peers?.includes('clients')));
+      continue;
+    }
+    const [before, after, stillCut] = [sidesOf(earlier), sidesOf(later), cutLinks(later)];
     const wasPartlyHealed = Boolean(found.findLast((milestone) => milestone.kind === 'rejoined')?.stillCut.length);
     const endsPartition = wasPartlyHealed && stillCut.length === 0;
     if (String(before.at(-1)) === String(after.at(-1)) && !endsPartition) found.push(...together);
     else if (after.length === 1) found.push({ kind: 'rejoined', t, stillCut, bound });
-    else found.push({ kind: 'split', t, cutOff: after.slice(0, -1).flat(), rest: after[after.length - 1], healing: kind === 'healed', bound });
+    else found.push({ kind: 'split', t, cutOff: after.slice(0, -1).flat(), rest: after[after.length - 1], healing, bound });
   }
   return found;
 }

@@ -57,18 +57,19 @@ export function curl(api, id, path, { method, body, follows } = {}) {
 }
 
 /**
- * Injects a fault into one node.
+ * Injects a fault into one node. It uses curl for the kinds of fault that the web UI does not offer.
  * @param {Api} api
  * @param {string} id
- * @param {Pick<Fault, 'fault' | 'index' | 'peers'>} fault
+ * @param {Pick<Fault, 'fault' | 'index' | 'peers' | 'direction'>} fault
  */
 export function faultCommand(api, id, fault) {
   const ms = faultDuration(api, id);
-  if (hasPathPrefix()) return curl(api, id, '/v1/faults', { body: { ...fault, duration_ms: ms } });
+  if (hasPathPrefix() || !['cut', 'entry_limit'].includes(fault.fault)) return curl(api, id, '/v1/faults', { body: { ...fault, duration_ms: ms } });
   const index = fault.index ? ` --index ${fault.index}` : '';
   const peers = fault.peers ? ` --peers ${quote(fault.peers.join())}` : '';
+  const direction = fault.direction ? ` --direction ${fault.direction}` : '';
   const duration = ms >= 3_600_000 ? `${ms / 3_600_000}h` : `${ms / 60_000}m`;
-  return `${program(api)} fault ${fault.fault}${index}${peers} --for ${duration} --server ${quote(addressOf(api, id))}`;
+  return `${program(api)} fault ${fault.fault}${index}${peers}${direction} --for ${duration} --server ${quote(addressOf(api, id))}`;
 }
 
 /** @type {(api: Api, id: string, fault: string) => string} */

@@ -33,3 +33,31 @@ export async function heal(api, faults) {
   // A fault that is not found has ended already.
   return results.find((result) => !result.ok && result.status !== 404) ?? { ok: true, status: 200, body: null, node: '' };
 }
+
+/**
+ * Returns the faults that must replace the given faults, so that only the links of one node change.
+ * @param {FaultSpan[]} faults Each belongs to that node, or names it as a peer.
+ * @param {string} id
+ * @param {number} now
+ * @returns {{node: string, fault: Omit<Fault, 'id' | 'remaining_ms'>}[]}
+ */
+export const remainders = (faults, id, now) => faults.flatMap(({ node, fault, to }) => {
+  const peers = fault.peers?.filter((peer) => peer !== id) ?? [];
+  if (node === id || peers.length === 0) return [];
+  const left = Math.min(fault.duration_ms, Math.ceil(to - now));
+  return { node, fault: { ...fault, id: undefined, remaining_ms: undefined, peers, duration_ms: left } };
+});
+
+/**
+ * Injects new faults, and then heals old faults. In that order, no message slips through in between.
+ * @param {Api} api
+ * @param {FaultSpan[]} old
+ * @param {ReturnType<typeof remainders>} replacements
+ */
+export async function replace(api, old, replacements) {
+  for (const { node, fault } of replacements) {
+    const result = await api.request(node, '/v1/faults', { body: fault });
+    if (!result.ok) return result;
+  }
+  return heal(api, old);
+}

@@ -122,6 +122,27 @@ test('a partition has not ended while one node connects its sides', () => {
   assert.deepEqual(marksOf(pollAll(nodes, 1000), 'rejoined').map(({ stillCut }) => stillCut), [[['n2', 'n3'], ['n2', 'n4']], []]);
 });
 
+test('cuts are reported only when they change the links', () => {
+  const cut = (id, peers, age) => [{ id, fault: 'cut', peers, duration_ms: 600_000, remaining_ms: 600_000 - age }];
+  const ofCuts = (history) => milestones(history, 100_000).filter(({ kind }) => kind !== 'elected').map(({ kind, cutOff }) => `${kind} ${cutOff ?? ''}`);
+  for (const next of [1200, 60_000]) {
+    const nodes = fakeNodes(3);
+    nodes[0].faults = cut('f1', ['n2', 'n3'], 900);
+    const history = pollAll(nodes, 1000);
+    nodes[0].faults = cut('f2', ['n2', 'n3'], 50);
+    nodes[1].faults = cut('f1', ['n1'], 40);
+    assert.deepEqual(ofCuts(pollAll(nodes, next, history)), ['split n1'], 'replaced');
+    nodes[1].faults = [];
+    assert.deepEqual(ofCuts(pollAll(nodes, next + 1000, history)), ['split n1'], 'the other end still has its cut');
+    nodes[2].faults = cut('f1', ['clients'], 50);
+    assert.deepEqual(ofCuts(pollAll(nodes, next + 2000, history)), ['split n1', 'fault '], 'clients');
+  }
+
+  const nodes = fakeNodes(3);
+  nodes[0].faults = [{ id: 'f1', fault: 'cut', duration_ms: 200, remaining_ms: 100 }];
+  assert.deepEqual(ofCuts(pollAll(nodes, 1000)), ['split n1', 'rejoined '], 'a short cut');
+});
+
 test('a cut that expires between two polls keeps its duration', () => {
   const nodes = fakeNodes(3);
   nodes[0].faults = [{ id: 'f1', fault: 'cut', duration_ms: 10_000, remaining_ms: 9500 }];

@@ -41,7 +41,7 @@ func (c *cluster) liveTargets(command string, words []string) (nodes nodeList, p
 		}
 		return nil, nil, failf("%s is not running", down[0])
 	}
-	return nodes, procs, nil
+	return nodes, procs, c.forgetEndedPartition()
 }
 
 func (c *cluster) kill(args []string) error {

@@ -12,7 +12,7 @@
 //	.cluster.host  the name of the machine on which the nodes were started
 //	.slow          exists in slow mode; see modes.go
 //	.manual        exists in manual mode
-//	.partition     the nodes on one side of a partition; see partition.go
+//	.partition     the two sides of a partition; see partition.go
 //	.NODE.pending  exists if the partition has changed while the node was paused
 //	.cluster.lock  exists while a command holds the lock
 //

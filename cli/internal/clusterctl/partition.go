@@ -14,14 +14,14 @@ import (
 )
 
 // A partition consists of one cut on every node, against the nodes of the other side. A fault on either
-// end blocks a link in both directions. The file .partition lists the nodes of the first side, because a
+// end blocks a link in both directions. The file .partition lists the two sides, because a
 // node that is not running cannot receive its fault:
 //
 //   - A dead or stopped node gets the fault as a flag when it starts, before it sends anything.
 //   - A paused node is marked with the file .NODE.pending, and is updated when it is resumed.
 //
-// The faults can also end without this command, for example in the web UI. The file therefore counts only
-// as long as the running nodes confirm it.
+// The faults can also change without this command, for example in the web UI. The file therefore counts only
+// as long as every responding node has all its cuts. Whatever then remains of them is an ordinary fault.
 type partition struct{ first, second nodeList }
 
 const (
@@ -49,30 +49,56 @@ func isPartitionCut(f wire.Fault) bool {
 
 func pendingFile(node string) string { return "." + node + ".pending" }
 
-// currentPartition returns the saved partition, unless it has been healed in another way. That is the
-// case if some nodes respond and none of them still has its fault.
+// currentPartition returns the saved partition, unless it has ended in another way. A node that was added
+// later belongs to the second side, although the nodes of the first side have no cut against it.
 func (c *cluster) currentPartition(procs processSet) partition {
-	first := c.nodes.where(nodeList(strings.Fields(c.text(".partition"))).has)
-	split := partition{first, c.nodes.without(first...)}
-	if !split.exists() {
+	firstText, secondText, _ := strings.Cut(c.text(".partition"), "|")
+	first := c.nodes.where(nodeList(strings.Fields(firstText)).has)
+	saved := partition{first, c.nodes.where(nodeList(strings.Fields(secondText)).has)}
+	if !saved.exists() {
 		return partition{}
 	}
-	healed := false
 	for _, node := range procs.running() {
 		if exists(c.path(pendingFile(node))) {
 			continue
 		}
-		if active, err := c.faults(node); err == nil {
-			if slices.ContainsFunc(active, isPartitionCut) {
-				return split
-			}
-			healed = true
+		active, err := c.faults(node)
+		isLinked := func(peer string) bool { return !cutsLinkTo(peer, active) }
+		if err == nil && slices.ContainsFunc(saved.opposite(node), isLinked) {
+			return partition{}
 		}
 	}
-	if healed {
-		return partition{}
+	return partition{first, c.nodes.without(first...)}
+}
+
+// forgetEndedPartition deletes the saved partition if it has ended. A command calls it before it silences
+// nodes, because the remaining nodes may not show that it has ended.
+func (c *cluster) forgetEndedPartition() error {
+	if !exists(c.path(".partition")) {
+		return nil
 	}
-	return split
+	if err := c.lock(); err != nil {
+		return err
+	}
+	if !c.currentPartition(c.processes()).exists() {
+		c.deleteFiles(".partition")
+	}
+	return nil
+}
+
+// otherCuts returns the links that a node's faults cut although the partition does not, such as "n1-n3".
+func (c *cluster) otherCuts(node string, active []wire.Fault, split partition) (links []string) {
+	for _, peer := range append(c.nodes.without(node).without(split.opposite(node)...), faults.Clients) {
+		if cutsLinkTo(peer, active) {
+			links = append(links, min(node, peer)+"-"+max(node, peer))
+		}
+	}
+	return links
+}
+
+// listLinks names each link once, although both of its ends may have cut it.
+func listLinks(links []string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(links))), ", ")
 }
 
 // faults returns the active faults of a node. It ignores an interruption of the command, which would
@@ -181,7 +207,7 @@ func (c *cluster) updateResumed(nodes nodeList) error {
 	return nil
 }
 
-// reportFaults prints the partition, the limits, and the nodes that have other faults, each with its remedy.
+// reportFaults prints the partition, the limits, the other cut links, and the nodes that have other faults.
 func (c *cluster) reportFaults() {
 	procs := c.processes()
 	split := c.currentPartition(procs)
@@ -190,12 +216,17 @@ func (c *cluster) reportFaults() {
 	}
 	isOther := func(f wire.Fault) bool { return f.Kind != faults.EntryLimit && (!split.exists() || !isPartitionCut(f)) }
 	var faulty nodeList
+	var links []string
 	for _, node := range procs.running() {
 		active, _ := c.faults(node)
 		c.reportLimits(node, active)
+		links = append(links, c.otherCuts(node, active, split)...)
 		if slices.ContainsFunc(active, isOther) {
 			faulty = append(faulty, node)
 		}
+	}
+	if len(links) > 0 {
+		c.printf("these links are cut: %s", listLinks(links))
 	}
 	if len(faulty) > 0 {
 		c.printf("injected faults are active on %s; list them with: %s fault list, or end them with: %s", faulty, c.program(), c.command("heal"))
@@ -224,19 +255,15 @@ func (c *cluster) partition(args []string) error {
 	if !split.exists() {
 		return failf("the list contains every node, so the other side would be empty. Name only one side, for example: %s", c.command("partition "+c.nodes[0]))
 	}
-	var ended []string // the links that are cut now, and that the partition does not cut
+	var ended []string
 	for _, node := range c.processes().running() {
 		active, err := c.faults(node)
 		if err != nil {
 			return failf("the network was not partitioned, because %s cannot inject faults: %s", node, reason(err))
 		}
-		for _, peer := range append(c.nodes.without(node).without(split.opposite(node)...), faults.Clients) {
-			if slices.ContainsFunc(active, func(f wire.Fault) bool { return isCutTo(peer, f) }) {
-				ended = append(ended, min(node, peer)+"-"+max(node, peer))
-			}
-		}
+		ended = append(ended, c.otherCuts(node, active, split)...)
 	}
-	if err := c.write(".partition", first.String()+"\n"); err != nil {
+	if err := c.write(".partition", split.String()+"\n"); err != nil {
 		return err
 	}
 	if err := c.updateNodes(split); err != nil {
@@ -244,8 +271,8 @@ func (c *cluster) partition(args []string) error {
 	}
 	c.settle()
 	c.printf("partitioned the network: %s", split)
-	if slices.Sort(ended); len(ended) > 0 {
-		c.printf("a partition replaces all earlier cuts, so these cuts have ended: %s", strings.Join(slices.Compact(ended), ", "))
+	if len(ended) > 0 {
+		c.printf("a partition replaces all earlier cuts, so these cuts have ended: %s", listLinks(ended))
 	}
 	c.printf("clients can still reach every node; the partition lasts for 24 hours, or until you run: %s", c.command("heal"))
 	return nil

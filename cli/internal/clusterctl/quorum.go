@@ -82,11 +82,13 @@ func (s survey) runningVoters() nodeList { return s.voters.where(s.procs.running
 // cuts reports whether a node has a fault that cuts its link to a peer. One direction is enough, because
 // every request needs a response.
 func (s survey) cuts(node, peer string) bool {
-	return node != peer && slices.ContainsFunc(s.statuses[node].Faults, func(f wire.Fault) bool { return isCutTo(peer, f) })
+	return node != peer && cutsLinkTo(peer, s.statuses[node].Faults)
 }
 
-func isCutTo(peer string, f wire.Fault) bool {
-	return f.Kind == faults.Cut && (f.Touches(peer, faults.In) || f.Touches(peer, faults.Out))
+func cutsLinkTo(peer string, active []wire.Fault) bool {
+	return slices.ContainsFunc(active, func(f wire.Fault) bool {
+		return f.Kind == faults.Cut && (f.Touches(peer, faults.In) || f.Touches(peer, faults.Out))
+	})
 }
 
 // connected returns the running voters that can reach a majority, assuming that the unmanaged voters run.

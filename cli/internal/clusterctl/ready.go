@@ -3,6 +3,7 @@ package clusterctl
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,8 +12,9 @@ import (
 )
 
 // awaitReady waits until the nodes are ready and there is a leader, and reports the result. A node that
-// a partition separates from the majority cannot become ready, so it only has to respond. In
-// manual mode, there need not be a leader, and a node is ready once it has formed or joined the cluster.
+// a partition separates from the majority cannot become ready, and a node with other cut links may not, so
+// such a node only has to respond. In manual mode, there need not be a leader, and a node is ready once it
+// has formed or joined the cluster.
 func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 	limit := 15 * time.Second
 	isManual := c.is(manual)
@@ -21,7 +23,14 @@ func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 		c.notef("waiting for the nodes, which takes several seconds in slow mode")
 	}
 	procs := c.processes()
-	connected := nodes.where(func(node string) bool { return !split.exists() && !isManual || c.hasMajority(procs, split, node) })
+	others := survey{statuses: c.statuses(procs.running().without(nodes...))}
+	connected := nodes.where(func(node string) bool {
+		cutsNode := func(peer string) bool { return others.cuts(peer, node) }
+		if slices.ContainsFunc(c.nodes.without(split.opposite(node)...), cutsNode) {
+			return false
+		}
+		return !split.exists() && !isManual || c.hasMajority(procs, split, node)
+	})
 	var (
 		leader, lostData string
 		giveUp           time.Time // set once a node has exited or has lost its data

@@ -1,8 +1,8 @@
 // The dialogs that restrict a node's links to chosen peers: a cut, or a limit on the entries that it sends.
 
-import { failureText, list } from '../../model/words.mjs';
+import { duration, failureText, list } from '../../model/words.mjs';
 import { faultCommand, limitCommand } from '../../net/commands.mjs';
-import { cut } from '../../net/faults.mjs';
+import { cut, faultDuration } from '../../net/faults.mjs';
 import { limit } from '../../net/manual.mjs';
 import { formField, showDialog } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
@@ -63,7 +63,8 @@ async function sendFor(fields, send) {
 export const askToCut = (app, node) => showDialog({
   title: `Cut links of ${node.id}`,
   body: [
-    h('p', null, `No message passes in either direction until you reconnect ${node.id} or restart it. Clients can still reach every node.`),
+    h('p', null, `No message passes in either direction for ${duration(faultDuration(app.api, node.id))}, `,
+      `unless you reconnect ${node.id} or restart it earlier. Clients can still reach every node.`),
     peerChoice('Cut the link to', linkedPeers(app.cluster, node), false),
   ],
   command: (fields) => faultCommand(app.api, node.id, { fault: 'cut', peers: shownPeers(fields) }),

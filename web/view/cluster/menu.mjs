@@ -2,8 +2,8 @@
 
 import { host } from '../../model/host.mjs';
 import { failureText } from '../../model/words.mjs';
-import { faultCommand, nodeCommand } from '../../net/commands.mjs';
-import { cut, heal } from '../../net/faults.mjs';
+import { faultCommand, healCommand, nodeCommand } from '../../net/commands.mjs';
+import { cut, heal, remainders, replace } from '../../net/faults.mjs';
 import { compact, timeOut } from '../../net/manual.mjs';
 import { shellCommand, userText } from '../controls.mjs';
 import { copy } from '../dialogs.mjs';
@@ -38,6 +38,20 @@ const tallestGuide = 190;
 const lift = ({ api, transcript }, faults) => transcript.addAction(transcript.healCommands(faults), heal(api, faults));
 
 /**
+ * Ends the faults of a node and of its links. A fault that also names other peers continues for them.
+ * @param {App} app
+ * @param {string} id
+ * @param {Cluster['faults']} faults
+ */
+function reconnect(app, id, faults) {
+  const { api, cluster, transcript } = app;
+  const kept = remainders(faults, id, cluster.t);
+  if (kept.length === 0) return lift(app, faults);
+  const commands = [...kept.map(({ node, fault }) => faultCommand(api, node, fault)), ...faults.map(({ node, fault }) => healCommand(api, node, fault.id))];
+  return transcript.addAction(commands.join('\n'), replace(api, faults, kept));
+}
+
+/**
  * @param {App} app
  * @param {NodeView} node
  * @returns {Item[]}
@@ -69,7 +83,7 @@ function itemsOf(app, node) {
   /** @type {Item} */
   let links = { icon: 'isolate', name: 'Isolate', detail: 'Cut its links to all other nodes', send: isolate };
   if (!node.status?.lab) links = { icon: 'isolate', name: 'Isolate', detail: presence === 'up' ? 'Requires --lab' : 'The browser cannot reach it' };
-  if (faults.length > 0) links = { icon: 'isolate', name: 'Reconnect', detail: 'Restore its links', send: () => lift(app, faults) };
+  if (faults.length > 0) links = { icon: 'isolate', name: 'Reconnect', detail: 'Restore its links', send: () => reconnect(app, id, faults) };
   if (others.length > 0) links = { ...links, name: 'Heal', detail: `End its faults: ${[...new Set(others)].join(', ')}` };
 
   /** @type {Item[]} */
