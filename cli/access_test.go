@@ -133,9 +133,9 @@ func TestCommands_SendAKeyWithoutTLSOnlyOnRequest(t *testing.T) {
 	local = withoutScheme(local)
 	remote := strings.Replace(local, "127.0.0.1", "0.0.0.0", 1)
 	for _, c := range []struct{ servers, ca, refusal string }{
-		{servers: remote, refusal: "or write http://" + remote},
-		{servers: local + "," + remote, refusal: "or write http://" + remote},
-		{servers: "http://" + remote, ca: ca, refusal: "remove http://"},
+		{servers: remote, refusal: remote + " without TLS; use no key"},
+		{servers: local + "," + remote, refusal: remote + " without TLS; use no key"},
+		{servers: "http://" + remote, ca: ca, refusal: "use no key and no CA"},
 		{servers: "http://" + remote},
 		{servers: local},
 		{servers: "http://" + local, ca: ca},

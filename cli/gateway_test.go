@@ -66,7 +66,7 @@ func TestGatewayCommand_PassesAKeyOnWithoutTLSOnlyOnRequest(t *testing.T) {
 	through := func(server, key string) result {
 		return runIn(t, map[string]string{serversVariable: serveGateway(t, "--server", server).address, keyVariable: key}, "get a")
 	}
-	through(remote, "secret").expect(t, exitError, "", "or write http://"+remote)
+	through(remote, "secret").expect(t, exitError, "", remote+" without TLS; use no key")
 	through(remote, "").expect(t, exitDone, "free", "")
 	through("http://"+remote, "secret").expect(t, exitDone, "free", "")
 }

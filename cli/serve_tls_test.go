@@ -66,6 +66,19 @@ func TestTLS_CommandsNeedTheCA(t *testing.T) {
 	}
 }
 
+func TestTLS_ServerWithoutTLSGetsARemedy(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	issueCertificate(t, dir)
+	s := startAsync(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t))
+	s.until(t, "it serves", func() bool { return strings.Contains(s.stderr.String(), "serving") })
+	ca := " --ca " + strconv.Quote(filepath.Join(dir, "ca.pem"))
+	const remedy = "the server has no TLS; write http:// before each address"
+	expectLine(t, s.address, "list --timeout TIME"+ca, exitUnavailable, "", remedy)
+	expectLine(t, s.address, "status"+ca, exitUnavailable, remedy, "no node responded")
+	expectLine(t, "http://"+s.address, "acquire jobs/a"+ca, exitDone, "token", "")
+}
+
 // renewUntil acquires a lease for client i and renews it continuously until ctx ends. Every tenth
 // client closes its connections after each renewal, which forces new TLS handshakes.
 func renewUntil(ctx context.Context, t *testing.T, cfg client.Config, i int) {

@@ -229,6 +229,9 @@ func describeCause(cause error) string {
 		return "the connection closed before the response was complete"
 	case is(cause, context.DeadlineExceeded):
 		return "no response in time"
+	case is(cause, http.ErrSchemeMismatch):
+		return "the server has no TLS; write http:// before each address, " +
+			"and except on loopback, use no key and no CA (LEASEHOLD_KEY, LEASEHOLD_CA)"
 	}
 	innermost := cause
 	for e := cause; e != nil; e = errors.Unwrap(e) {

@@ -18,14 +18,14 @@ func TestKey_NeedsTLSOrLoopbackOrAnExplicitScheme(t *testing.T) {
 		{servers: "http://a:1 HTTP://b:1 https://c:1"},
 		{servers: "https://a:1 b:1"},
 		{servers: "a:1 http://127.0.0.1:1", tls: new(tls.Config)},
-		{servers: "a:1", refusal: "or write http://a:1"},
-		{servers: "127.0.0.1:1 10.0.0.1:1", refusal: "or write http://10.0.0.1:1"},
-		{servers: "http://a:1 b:1", refusal: "or write http://b:1"},
-		{servers: "a:1 https://b:1", refusal: "or write http://a:1"},
+		{servers: "a:1", refusal: "a:1 without TLS; use no key"},
+		{servers: "127.0.0.1:1 10.0.0.1:1", refusal: "10.0.0.1:1 without TLS; use no key"},
+		{servers: "http://a:1 b:1", refusal: "b:1 without TLS; use no key"},
+		{servers: "a:1 https://b:1", refusal: "a:1 without TLS; use no key"},
 		{servers: "localhost.example:1", refusal: "without TLS"},
 		{servers: "127.0.0.1.example:1", refusal: "without TLS"},
 		{servers: "a:1/nodes/localhost:1", refusal: "without TLS"},
-		{servers: "a:1 http://b:1", tls: new(tls.Config), refusal: "remove http://"},
+		{servers: "a:1 http://b:1", tls: new(tls.Config), refusal: "use no key and no CA"},
 	} {
 		cfg := Config{Servers: strings.Fields(c.servers), TLS: c.tls}
 		api, err := NewAPI(cfg)
@@ -58,7 +58,7 @@ func TestKey_IsNotSentWithoutTLSToAServerThatACallNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := api.Status(t.Context(), "other:1"); !strings.Contains(fmt.Sprint(err), "or write http://other:1") {
+	if _, err := api.Status(t.Context(), "other:1"); !strings.Contains(fmt.Sprint(err), "other:1 without TLS; use no key") {
 		t.Errorf("Status returned %v, want a refusal with its remedy", err)
 	}
 }

@@ -25,10 +25,12 @@ func Check(servers []string, hasCA bool) error {
 		case usesTLS || loopback.Is(address):
 		case hasCA:
 			return fmt.Errorf("requests, and any API key, would be sent to http://%s without TLS, although a CA is set; "+
-				"remove http:// from the address, or set no CA if the server has no TLS", redact.Address(address))
+				"if that server has no TLS, use no key and no CA (LEASEHOLD_KEY, LEASEHOLD_CA), "+
+				"and otherwise remove http:// before each address", redact.Address(address))
 		case scheme == "":
-			return fmt.Errorf("the API key would be sent to %s without TLS; set the CA (--ca, LEASEHOLD_CA or Config.TLS), "+
-				"or write http://%[1]s if the server has no TLS", redact.Address(address))
+			return fmt.Errorf("the API key would be sent to %s without TLS; use no key (LEASEHOLD_KEY) if that server needs none, "+
+				"set the CA (--ca, LEASEHOLD_CA or Config.TLS) if it has TLS, "+
+				"or write http:// before each address to send the key unencrypted", redact.Address(address))
 		}
 	}
 	return nil

@@ -70,12 +70,12 @@ def test_invalid_configuration_is_refused_without_showing_secrets(arguments):
         ("127.0.0.1:1,127.9.9.9:1,LocalHost:1,[::1]:1", False, None),
         ("http://a:1,https://b:1", False, None),
         ("a:1,http://127.0.0.1:1", True, None),
-        ("a:1", False, "or write http://a:1"),
-        ("127.0.0.1:1,10.0.0.1:1", False, "or write http://10.0.0.1:1"),
-        ("https://a:1,b:1", False, "or write http://b:1"),
+        ("a:1", False, "a:1 without TLS; use no key"),
+        ("127.0.0.1:1,10.0.0.1:1", False, "10.0.0.1:1 without TLS; use no key"),
+        ("https://a:1,b:1", False, "b:1 without TLS; use no key"),
         ("localhost.example:1", False, "without TLS"),
         ("127.0.0.1.example:1", False, "without TLS"),
-        ("a:1,http://b:1", True, "remove http://"),
+        ("a:1,http://b:1", True, "use no key and no CA"),
     ],
 )
 def test_key_needs_tls_or_loopback_or_an_explicit_scheme(servers, has_ca, refusal):

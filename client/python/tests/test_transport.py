@@ -219,6 +219,13 @@ def test_client_works_with_tls_and_a_key(secure):
         assert next(changes).value == "new"
 
 
+def test_server_without_tls_gets_a_remedy(secure, tmp_path):
+    with serve(tmp_path) as address, closing(Transport(configure(address, ca=secure["ca"]))) as transport:
+        with pytest.raises(Failure, match="the server has no TLS; write http://"):
+            asyncio.run(fetch(transport, f"https://{address}"))
+        assert leasehold.Client(f"http://{address}", ca=secure["ca"], timeout=PATIENCE).get("job").name == "job"
+
+
 def test_wrong_key_is_denied_and_unknown_certificate_is_refused(secure):
     with leasehold.Client(**secure | {"key": "wrong"}) as client, pytest.raises(leasehold.Denied):
         client.acquire("job")

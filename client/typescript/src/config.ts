@@ -86,9 +86,11 @@ function parseServers(
     if (hasKey && url.protocol === "http:" && !isLoopback(url.hostname)) {
       const problem = `the API key would be sent to ${url.host} without TLS`;
       const remedy = hasTls
-        ? "remove http:// from the address, or set no CA"
-        : `set tls or LEASEHOLD_CA, or write ${url.origin}`;
-      if (hasTls || !hasScheme) throw invalid(`${problem}; ${remedy} if the server has no TLS`);
+        ? "if that server has no TLS, use no key and no CA (LEASEHOLD_KEY, LEASEHOLD_CA), " +
+          "and otherwise remove http:// before each address"
+        : "use no key (LEASEHOLD_KEY) if that server needs none, set tls or LEASEHOLD_CA if it has TLS, " +
+          "or write http:// before each address to send the key unencrypted";
+      if (hasTls || !hasScheme) throw invalid(`${problem}; ${remedy}`);
     }
     return url.origin;
   });

@@ -70,6 +70,12 @@ function connect(t: TestContext, options: ClientOptions) {
   return client;
 }
 
+test("a server without TLS gets a remedy", limit, async (t) => {
+  const port = await listen(t, http, respondFree);
+  const client = connect(t, { servers: `127.0.0.1:${port}`, timeoutMs: 2000, tls: { ca } });
+  await assert.rejects(client.get("job"), /the server has no TLS; write http:/);
+});
+
 for (const [name, library] of Object.entries(libraries)) {
   for (const [scheme, protocol] of Object.entries({ http, https })) {
     const tls = protocol === https ? { tls: { ca } } : {};

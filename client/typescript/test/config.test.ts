@@ -44,12 +44,12 @@ test("a key needs TLS, loopback or an explicit scheme", () => {
     [{ servers: "127.0.0.1:1,127.9.9.9:1,LocalHost:1,[::1]:1" }],
     [{ servers: "http://a:1,https://b:1" }],
     [{ servers: "a:1,http://127.0.0.1:1", tls: {} }],
-    [{ servers: "a:1" }, /or write http:..a:1/],
-    [{ servers: "127.0.0.1:1,10.0.0.1:1" }, /or write http:..10.0.0.1:1/],
-    [{ servers: "https://a:1,b:1" }, /or write http:..b:1/],
+    [{ servers: "a:1" }, /a:1 without TLS; use no key/],
+    [{ servers: "127.0.0.1:1,10.0.0.1:1" }, /10.0.0.1:1 without TLS; use no key/],
+    [{ servers: "https://a:1,b:1" }, /b:1 without TLS; use no key/],
     [{ servers: "localhost.example:1" }, /without TLS/],
     [{ servers: "127.0.0.1.example:1" }, /without TLS/],
-    [{ servers: "a:1,http://b:1", tls: {} }, /remove http:/],
+    [{ servers: "a:1,http://b:1", tls: {} }, /use no key and no CA/],
   ] as [object, RegExp?][]) {
     assert.equal(readConfig(options, {}).key, "");
     const withKey = () => readConfig(options, { LEASEHOLD_KEY: "secret" });

@@ -157,10 +157,14 @@ def _server_urls(servers: str | Iterable[str], *, has_ca: bool, has_key: bool) -
             problem = f"the API key would be sent to {url.removeprefix('http://')} without TLS"
             if has_ca:
                 raise InvalidArgument(
-                    f"{problem}; remove http:// from the address, or set no CA for a server without TLS"
+                    f"{problem}; if that server has no TLS, use no key and no CA (LEASEHOLD_KEY, LEASEHOLD_CA), "
+                    "and otherwise remove http:// before each address"
                 )
             if "://" not in address:
-                raise InvalidArgument(f"{problem}; set ca or LEASEHOLD_CA, or write {url} if the server has no TLS")
+                raise InvalidArgument(
+                    f"{problem}; use no key (LEASEHOLD_KEY) if that server needs none, set ca or LEASEHOLD_CA if it "
+                    "has TLS, or write http:// before each address to send the key unencrypted"
+                )
         urls.append(url)
     return tuple(dict.fromkeys(urls))
 

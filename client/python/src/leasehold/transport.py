@@ -224,6 +224,11 @@ class Transport:
     def _describe(self, error: Exception) -> str:
         if isinstance(error, ConnectionError) and error.errno:  # asyncio says only "Connect call failed"
             return os.strerror(error.errno)
+        if isinstance(error, ssl.SSLError) and getattr(error, "reason", "") == "WRONG_VERSION_NUMBER":
+            return (
+                "the server has no TLS; write http:// before each address, "
+                "and except on loopback, use no key and no CA (LEASEHOLD_KEY, LEASEHOLD_CA)"
+            )
         message = str(error) or "the connection broke"
         return message.replace(self._config.key, "<key>") if self._config.key else message
 
