@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"reflect"
 	"strings"
@@ -173,6 +174,11 @@ func TestServe_ReachableNodeNeedsTLSAndKeysOrInsecure(t *testing.T) {
 		_, err := parseServe(t, "--id n1 --data d "+line)
 		if (err != nil) != isRefused || isRefused && (exitCode(err) != exitUsage || !strings.Contains(err.Error(), "--insecure")) {
 			t.Errorf("%s: the error is %v; want a usage error that names --insecure: %v", line, err, isRefused)
+		}
+		for flag, source := range map[string]string{"--keys": `"leasehold key"`, "--tls-cert": `"leasehold cert"`} {
+			if isMissing := isRefused && !strings.Contains(line, flag); strings.Contains(fmt.Sprint(err), source) != isMissing {
+				t.Errorf("%s: the error is %v; want it to name %s: %v", line, err, source, isMissing)
+			}
 		}
 	}
 }
