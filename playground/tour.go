@@ -17,6 +17,8 @@ const (
 	tourFile = "docs/tour.md"
 	// localUI is the address of the web UI of a local cluster.
 	localUI = "http://127.0.0.1:8100/"
+	// manualMode is the address of the section of the manual that describes manual mode.
+	manualMode = "use/faults.md#manual-mode"
 )
 
 // localPart matches a part of the tour that applies only to a local cluster.
@@ -50,9 +52,13 @@ func resolveLinks(node ast.Node, repository string) {
 	}
 }
 
-// resolveLink turns a link to a view of the local web UI into a fragment, such as #fencing. A link to a
-// file points into the repository, or without a repository, becomes a path such as /docs/labs.
+// resolveLink turns a link to a view of the local web UI into a fragment, such as #fencing. The link to
+// manual mode opens a playground in that mode. Any other link to a file points into the repository, or without
+// a repository, becomes a path such as /docs/labs.
 func resolveLink(address, repository string) string {
+	if address == manualMode {
+		return "?manual"
+	}
 	if view, ok := strings.CutPrefix(address, localUI+"#"); ok {
 		return "#" + view
 	}

@@ -57,7 +57,8 @@ function askToSave({ transcript }, puzzles) {
   return showDialog({
     title: 'Save as a puzzle’s file',
     body: [
-      h('p', null, 'The playground does not check the file. In a clone of leasehold, “make exercise N=5” replays it.'),
+      h('p', null, 'The playground does not check the file. In a clone of leasehold, replace the file of the same name in ',
+        h('code', null, 'examples/exercises/5-raft-puzzles/commands'), ', and run “make exercise N=5”.'),
       isIncomplete && h('p.bad', null, 'The list is incomplete, so its replay may end differently. Click “New cluster”, and repeat your steps.'),
       h('fieldset.form-field.puzzles', null, h('legend', null, 'Puzzle'), puzzles.map((puzzle, i) => h('label.row', null,
         h('input', { type: 'radio', name: 'position', value: String(i), checked: puzzle === chosen(puzzles) }),

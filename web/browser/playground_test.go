@@ -160,9 +160,13 @@ func TestPlayground_SavesAFileThatThePuzzleAccepts(t *testing.T) {
 	p.click("Save…")
 	p.click("2-unknown.txt")
 	p.waitForText("dialog", "Question: Which rule keeps a later leader from undoing this grant?")
+	destination := match(t, `examples/[^\s,]+`, p.texts("dialog")[0])[0]
 	p.submitDialog("Save", fields{"Your answer": "Leader Completeness.\rIt's in section 5.4 \\"})
-	dir, text := t.TempDir(), eval[string](p, "saved.text()")
-	if err := os.WriteFile(filepath.Join(dir, eval[string](p, "savedName")), []byte(text), 0o644); err != nil {
+	dir, name, text := t.TempDir(), eval[string](p, "savedName"), eval[string](p, "saved.text()")
+	if _, err := os.Stat(filepath.Join("../..", destination, name)); err != nil {
+		t.Errorf("the dialog names the directory %s, which has no file to replace: %v", destination, err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	check := exec.CommandContext(t.Context(), program, "exercise", "--stage", "unknown", "5", dir)
