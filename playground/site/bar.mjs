@@ -6,7 +6,7 @@ import { showDialog } from '../../web/view/dialogs.mjs';
 import { h, render } from '../../web/view/dom.mjs';
 import { nodesThatAre, send } from './connection.mjs';
 import { puzzleRow } from './puzzles.mjs';
-import { externalLink } from './tour.mjs';
+import { externalLink, startNewCluster } from './tour.mjs';
 
 /** @import { App } from '../../web/app.mjs' */
 /** @import { Terminal } from './terminal.mjs' */
@@ -35,11 +35,7 @@ const askForNewCluster = () => showDialog({
     h('div.choices', null, h('label.field', null, h('input', { type: 'checkbox', name: 'manual', checked: true }), 'Start in manual mode')),
   ],
   confirm: 'Start',
-  submit({ manual }) {
-    onbeforeunload = null;
-    history.replaceState(null, '', location.pathname + (manual ? '?manual' : ''));
-    location.reload();
-  },
+  submit: ({ manual }) => startNewCluster(manual ? '?manual' : ''),
 });
 
 /**

@@ -1,8 +1,7 @@
 // Runs the commands of the terminal, and keeps its variables and its jobs. It is not a shell: it passes each
 // command to leasehold.mjs, request.mjs or verbs.mjs, or says why it cannot.
 //
-// The commands of one input run in order. A refusal skips the remaining commands. An exit code skips them only if
-// the caller asks for that.
+// The commands of one input run in order. A refusal skips the remaining commands, but an exit code does not.
 
 import { clip } from '../../web/model/words.mjs';
 import { sleep } from '../../web/net/api.mjs';
@@ -91,20 +90,17 @@ export class Session {
   /**
    * Runs an input.
    * @param {string} text
-   * @param {{stopsAtFailure: boolean}} options Whether the input ends if a command other than the last one fails.
    * @returns {Promise<Ending>}
    */
-  async run(text, { stopsAtFailure }) {
+  async run(text) {
     this.#foreground = new AbortController();
     const { signal } = this.#foreground;
     this.screen.draw();
     try {
-      let code = 0;
       for (const command of commandsOf(text, this.variables)) {
         signal.throwIfAborted();
-        if (code !== 0 && stopsAtFailure) throw new Error(`The command has failed with the exit code ${code}.`);
         const pid = ++this.#lastPid;
-        code = await (command.background ? this.#detach(command, pid) : this.#execute(command, pid, signal)) ?? 0;
+        const code = await (command.background ? this.#detach(command, pid) : this.#execute(command, pid, signal)) ?? 0;
         this.variables.set('?', String(code));
       }
       return signal.aborted ? 'stopped' : 'finished';

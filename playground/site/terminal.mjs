@@ -12,12 +12,7 @@ import { Session } from './session.mjs';
 
 /** @typedef {{key: number, kind: 'typed' | 'output' | 'bad', pid?: number, text: string}} Block */
 
-/**
- * How the tour wants an input to be run.
- * @typedef {object} RunOptions
- * @property {boolean} stopsAtFailure
- * @property {(ending: Promise<Ending>) => void} onRun Called when the input starts to run.
- */
+/** @typedef {(ending: Promise<Ending>) => void} OnRun Called when an input that the tour has proposed starts to run. */
 
 const [mostBlocks, longestBlock, longestHistory] = [200, 20_000, 100];
 const [historyName, openName] = ['leasehold-terminal', 'leasehold-terminal-open'];
@@ -29,7 +24,7 @@ const firstManual = 'scripts/cluster.sh timeout n1';
 export class Terminal extends EventTarget {
   isOpen = false;
 
-  /** @type {(text: string, ending: Promise<Ending>) => void} Called when an input without options starts to run. */
+  /** @type {(text: string, ending: Promise<Ending>) => void} Called when an input without an OnRun starts to run. */
   ontyped = () => {};
 
   #root = /** @type {HTMLElement} */ (document.getElementById('terminal'));
@@ -45,8 +40,8 @@ export class Terminal extends EventTarget {
   #drafts = [...this.#history, ''];
   #position = this.#history.length;
 
-  /** @type {RunOptions | undefined} The options of the proposed text in the input field. */
-  #options;
+  /** @type {OnRun | undefined} It belongs to the proposed text in the input field. */
+  #onRun;
 
   /**
    * @param {App} app
@@ -102,16 +97,16 @@ export class Terminal extends EventTarget {
   /** @param {string} text */
   #edit(text) {
     this.#drafts[this.#position] = text;
-    if (!text) this.#options = undefined;
+    if (!text) this.#onRun = undefined;
     this.draw();
   }
 
   /**
    * @param {string} text The new content of the input field, which receives the focus.
-   * @param {RunOptions} [options]
+   * @param {OnRun} [onRun]
    */
-  propose(text, options) {
-    this.#options = options;
+  propose(text, onRun) {
+    this.#onRun = onRun;
     this.#edit(text);
     this.#root.querySelector('textarea')?.focus();
   }
@@ -155,18 +150,18 @@ export class Terminal extends EventTarget {
 
   /**
    * @param {string} input
-   * @param {RunOptions} [options]
+   * @param {OnRun} [onRun]
    */
-  submit(input, options = this.#options) {
+  submit(input, onRun = this.#onRun) {
     const text = input.trim();
     if (!text) return;
     if (this.session.isBusy) return this.print('bad', 'A command is still running. Wait for it, or click “Stop”.\n');
     this.#remember(text);
     this.print('typed', `$ ${text}`);
     this.#root.querySelector('.scrollback')?.scrollTo(0, 0); // Its direction is reversed, so this is the end.
-    this.#options = undefined;
-    const ending = this.session.run(text, { stopsAtFailure: options?.stopsAtFailure ?? false });
-    if (options) options.onRun(ending);
+    this.#onRun = undefined;
+    const ending = this.session.run(text);
+    if (onRun) onRun(ending);
     else this.ontyped(text, ending);
   }
 

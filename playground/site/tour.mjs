@@ -2,14 +2,12 @@
 //
 // A step is shown only up to its first open task: a question that has been neither answered nor skipped, or a
 // block of commands that is not complete (see tourprogress.mjs). So the text explains only what has happened.
-//
-// A repetition must not hold up or spoil the story. Only the latest block that is done can be run again, and
-// that run ends at its first failed command, or as soon as the student runs another block. An open block continues
-// after a failure, so that another attempt can finish what a stopped attempt has begun.
+// Only an open block can be run or edited, because the commands of a closed block could spoil the later steps.
 
 import { parseRoute } from '../../web/model/route.mjs';
 import { cases, scenarios } from '../../web/scenarios/index.mjs';
 import { button, cardHead, iconButton } from '../../web/view/controls.mjs';
+import { showDialog } from '../../web/view/dialogs.mjs';
 import { h, render } from '../../web/view/dom.mjs';
 import { offerScenario } from '../../web/view/guide.mjs';
 import { icon } from '../../web/view/shapes.mjs';
@@ -34,11 +32,19 @@ export const externalLink = (href, label) => h('a', { href, target: '_blank', re
 /** @type {(scenario: Scenario) => string} Returns the name of a scenario in a link, such as "figure-8". */
 export const linkName = ({ name }) => name.toLowerCase().replaceAll(' ', '-');
 
-function startOver() {
+/** @type {(query: string) => void} Reloads the page without the browser's question, so the caller must have asked the student. */
+export function startNewCluster(query) {
   onbeforeunload = null;
-  history.replaceState(null, '', '?tour');
+  history.replaceState(null, '', location.pathname + query);
   location.reload();
 }
+
+const askToStartOver = () => showDialog({
+  title: 'Start the tour over',
+  body: h('p', null, 'This discards the nodes, their logs and your progress. The tour begins again at step 1, on a new cluster.'),
+  confirm: 'Start over',
+  submit: () => startNewCluster('?tour'),
+});
 
 /** @type {(name: string) => Promise<void>} Scrolls a card to the top. A view draws its cards over several frames. */
 async function scrollToCard(name) {
@@ -69,13 +75,13 @@ export class Tour {
     terminal.addEventListener('change', () => (this.isOpen && !terminal.isOpen ? this.toggle() : this.#draw()));
     terminal.script.onmode = () => terminal.draw();
     this.#progress = new Progress(app, terminal, this.#steps);
-    this.#progress.oncomplete = (block) => this.#reveal(block);
+    this.#progress.onclose = (block) => this.#reveal(block);
     terminal.ontyped = (text, ending) => this.#progress.followInput(this.#step, text, ending);
     setInterval(() => this.#refresh(), refreshPeriod);
   }
 
   /** Whether the student is in the middle of the tour, and has completed some of it. */
-  get isHalfway() { return this.isOpen && Boolean(this.#progress.lastComplete) && this.#position < this.#steps.length - 1; }
+  get isHalfway() { return this.isOpen && this.#progress.hasBegun && this.#position < this.#steps.length - 1; }
 
   get #step() { return this.#steps[this.#position]; }
 
@@ -127,7 +133,7 @@ export class Tour {
           shown.map((element) => this.#element(element))),
         h('p.bad.warning', { role: 'status' }, this.#progress.warning(this.#step)),
         h('div.row.turn', null,
-          button('Start over', startOver, { title: 'Begin the tour again on a new cluster' }),
+          button('Start over', askToStartOver),
           button('Back', () => this.#go(position - 1), { class: 'push', disabled: position === 0 }),
           position < this.#steps.length - 1 ? button('Next', () => this.#go(position + 1), onward) : button('Finish', () => this.toggle(), onward)))));
   }
@@ -170,7 +176,7 @@ export class Tour {
     const position = this.#position;
     const { elements } = this.#step;
     const block = elements.slice(elements.indexOf(question)).find(isCommand);
-    const isSettled = block && (!this.#progress.isOpen(block) || this.#progress.running?.block === block);
+    const isSettled = block && (!this.#progress.isOpen(block) || this.#progress.running === block);
     const choose = (/** @type {number} */ choice) => {
       if (isSettled) return;
       this.#choices.set(position, choice);
@@ -191,34 +197,23 @@ export class Tour {
     const progress = this.#progress;
     const text = block.textContent?.trim() ?? '';
     const isOpen = progress.isOpen(block);
-    const mayRun = isOpen || block === progress.lastComplete;
+    const mayRun = isOpen && !terminal.session.isBusy && !progress.running;
     const onRun = (/** @type {Promise<Ending>} */ ending) => {
       progress.followRun(block, ending).then(() => this.#draw());
       this.#draw();
     };
-    const options = { stopsAtFailure: !isOpen, onRun };
-    const run = async () => {
-      if (!mayRun || progress.running?.block === block) return;
-      if (this.#mayReplace(block)) {
-        terminal.session.interrupt();
-        await progress.running?.ended;
-      }
+    const run = () => {
+      if (!mayRun) return;
       this.#showPicture();
-      terminal.submit(text, options);
+      terminal.submit(text, onRun);
     };
-    const mustWait = (terminal.session.isBusy || progress.running !== null) && !this.#mayReplace(block);
-    const idleLabel = isOpen ? 'Run' : mayRun ? 'Run again' : 'Done';
+    const isComplete = progress.isComplete(block);
+    const idleLabel = isOpen ? 'Run' : isComplete ? 'Done' : 'Not completed';
     return h('div.commands', null, text.split('\n').map((line) => h('code', null, line)), h('div.row', null,
-      h('button.btn', { type: 'button', onclick: run, class: isOpen && 'main', 'aria-disabled': mustWait || !mayRun },
-        icon(isOpen ? 'play' : 'ok'), progress.running?.block === block ? 'Running…' : idleLabel),
-      button('Edit', () => terminal.propose(text, options), { title: 'Copy the commands to the terminal, where Enter runs them' }),
-      isOpen && !mustWait && progress.hasFailed(block) && h('button.skip', { type: 'button', onclick: () => progress.giveUp(block) }, 'Read on anyway')));
-  }
-
-  /** @type {(block: Element) => boolean} Reports whether the terminal is only repeating another block. */
-  #mayReplace(block) {
-    const running = this.#progress.running?.block;
-    return running !== undefined && running !== block && !this.#progress.isOpen(running);
+      h('button.btn', { type: 'button', onclick: run, class: isOpen && 'main', 'aria-disabled': !mayRun },
+        isOpen && icon('play'), isComplete && icon('ok'), progress.running === block ? 'Running…' : idleLabel),
+      isOpen && button('Edit', () => terminal.propose(text, onRun), { title: 'Copy the commands to the terminal, where Enter runs them', disabled: !mayRun }),
+      mayRun && progress.hasFailed(block) && h('button.skip', { type: 'button', onclick: () => progress.close(block) }, 'Read on anyway')));
   }
 
   /** @type {(block: Element) => void} Shows the text below a block, and scrolls as far as is possible without hiding the beginning of that text. */

@@ -47,7 +47,8 @@ const firstReport = ({ log }) => log.all().find(({ kind, register, token }) => k
 /** @type {(facts: Facts) => boolean} */
 function aliceWroteFirst(facts) {
   const write = firstReport(facts);
-  return write?.token === Number(facts.variables.get('ALICE')) && write.index > Number(tokenOf(facts, nightly, 'bob'));
+  const [alice, bob] = [Number(facts.variables.get('ALICE')), Number(tokenOf(facts, nightly, 'bob'))];
+  return write?.token === alice && alice < bob && write.index > bob;
 }
 
 /** @type {(facts: Facts) => string} */

@@ -4,6 +4,10 @@
 // completes the block. Any other block must have been run or typed, and must have printed its example output.
 // No block is completed while a known fact contradicts its text.
 //
+// The story only moves forward. A block is closed when it is complete, or when the student gives it up, and all
+// earlier tasks are closed with it. A step is passed when it has no open block, and the student has gone to work
+// on a later step. A passed step can only be read, and says that the picture has moved on.
+//
 // The terminal runs one input at a time, but the log arrives separately, and may trail the output. So the verdict
 // on a run waits briefly for the log, and a block is still completed if its effect appears later.
 
@@ -20,25 +24,28 @@ import { hasCommands, isCommand, isExpected, isQuestion } from './tourtext.mjs';
 const [longestLag, pollPeriod] = [5000, 50];
 
 export class Progress {
-  /** @type {{block: Element, ended: Promise<unknown>} | null} The block that the terminal is running. */
+  /** @type {Element | null} The block that the terminal is running. */
   running = null;
 
   /** @type {(block: Element) => void} */
-  oncomplete = () => {};
+  onclose = () => {};
 
-  /** @type {Set<Element>} */
+  /** @type {Set<Element>} The open tasks, in the order of the tour. */
   #open;
 
-  /** @type {Map<Element, Expectation>} Every block, in the order of the tour. */
+  /** @type {Set<Element>} The blocks that have given their result. */
+  #complete = new Set();
+
+  /** @type {Map<Element, Expectation>} What each block expects. */
   #blocks = new Map();
 
-  /** @type {Map<Element, Ending>} The blocks that have run, but have never given their result, with their latest ending. */
+  /** @type {Map<Element, Ending>} How the latest run of a block ended, if that run did not give the block's result. */
   #surprises = new Map();
 
-  /** @type {Element | null} The block that ran last, if that run was a repetition without the expected output. */
-  #repeatedInVain = null;
+  /** The position of the step whose block was closed last, or of a later step in which commands have run since. */
+  #reached = 0;
 
-  /** What the student has typed since the last block was completed, and what that has printed. */
+  /** What the student has typed since the last block was closed, and what that has printed. */
   #typed = { text: '', output: '' };
 
   /**
@@ -54,7 +61,7 @@ export class Progress {
     for (const { title, elements } of steps) {
       elements.filter(isCommand).forEach((block, i) => this.#blocks.set(block, expectations[title]?.[i] ?? {}));
     }
-    this.#open = new Set([...this.#blocks.keys(), ...steps.flatMap(({ elements }) => elements.filter(isQuestion))]);
+    this.#open = new Set(steps.flatMap(({ elements }) => elements.filter((element) => isCommand(element) || isQuestion(element))));
   }
 
   /** @type {(task: Element) => boolean} */
@@ -63,8 +70,16 @@ export class Progress {
   /** @type {(block: Element) => boolean} Reports whether an open block has failed, or is bound to fail. */
   hasFailed(block) { return this.#surprises.has(block) || this.#contradiction(block) !== ''; }
 
-  /** The complete block that comes last in the tour. */
-  get lastComplete() { return [...this.#blocks.keys()].findLast((block) => !this.isOpen(block)); }
+  /** @type {(block: Element) => boolean} */
+  isComplete(block) { return this.#complete.has(block); }
+
+  get hasBegun() { return this.#complete.size > 0; }
+
+  /** @type {(step: Step) => Element | undefined} */
+  #firstIncompleteBlock = ({ elements }) => elements.find((element) => isCommand(element) && !this.isComplete(element));
+
+  /** @type {(block: Element) => number} Returns the position of the block's step. */
+  #positionOf = (block) => this.steps.findIndex(({ elements }) => elements.includes(block));
 
   /** @type {(step: Step) => Element | undefined} */
   #firstOpenBlock = ({ elements }) => elements.find((element) => isCommand(element) && this.isOpen(element));
@@ -75,24 +90,20 @@ export class Progress {
   /** @param {Element} question */
   answer(question) { this.#open.delete(question); }
 
-  /** @type {(block: Element) => void} Closes a block. A question before it is closed too, because its answer is now known. */
-  #close(block) {
-    const elements = this.steps.find((step) => step.elements.includes(block))?.elements ?? [];
-    for (const task of elements.slice(0, elements.indexOf(block) + 1)) this.#open.delete(task);
+  /** @type {(block: Element) => void} Closes a block and all tasks before it. */
+  close(block) {
+    const tasks = [...this.#open];
+    this.#open = new Set(tasks.slice(tasks.indexOf(block) + 1));
+    this.#reached = this.#positionOf(block);
     this.#typed = { text: '', output: '' };
-    this.oncomplete(block);
-  }
-
-  /** @type {(block: Element) => void} Closes a block that has not given its result. */
-  giveUp(block) {
-    this.#surprises.set(block, 'failed');
-    this.#close(block);
+    this.onclose(block);
   }
 
   /** @param {Element} block */
   #succeed(block) {
-    this.#surprises.delete(block);
-    this.#close(block);
+    if (!this.isOpen(block)) return;
+    this.#complete.add(block);
+    this.close(block);
   }
 
   /** @type {(block: Element, hasPrinted: boolean) => boolean} */
@@ -112,25 +123,15 @@ export class Progress {
    * @param {Element} block
    * @param {Promise<Ending>} ending
    */
-  followRun(block, ending) {
-    const ended = this.#judge(block, ending).then(() => {
-      if (this.running?.ended === ended) this.running = null;
-    });
-    [this.running, this.#repeatedInVain] = [{ block, ended }, null];
-    return ended;
-  }
-
-  /** @type {(block: Element, ending: Promise<Ending>) => Promise<void>} */
-  async #judge(block, ending) {
+  async followRun(block, ending) {
+    if (!this.isOpen(block)) return; // The block was closed while its commands waited in the input field.
+    this.running = block;
+    this.#reached = Math.max(this.#reached, this.#positionOf(block));
     const how = await ending;
     const hasPrinted = how === 'finished' && isExpected(block, this.terminal.latestOutput);
-    if (!this.isOpen(block)) {
-      if (hasPrinted) this.#surprises.delete(block);
-      else this.#repeatedInVain = block;
-      return;
-    }
     const deadline = performance.now() + longestLag;
     while (hasPrinted && !this.#hasWorked(block, hasPrinted) && performance.now() < deadline) await sleep(pollPeriod);
+    this.running = null;
     if (this.#hasWorked(block, hasPrinted)) this.#succeed(block);
     else this.#surprises.set(block, how);
   }
@@ -142,6 +143,7 @@ export class Progress {
    * @param {Promise<Ending>} ending
    */
   async followInput(step, text, ending) {
+    this.#reached = Math.max(this.#reached, this.steps.indexOf(step));
     const block = this.#firstOpenBlock(step);
     if (await ending !== 'finished' || !block || !this.isOpen(block)) return;
     const typed = this.#typed;
@@ -161,28 +163,34 @@ export class Progress {
    * @param {Step} step
    */
   warning(step) {
-    if (this.terminal.script.manual) return 'The tour needs a cluster in automatic mode. Click “Start over”.';
+    const position = this.steps.indexOf(step);
     const block = this.#firstOpenBlock(step);
-    const idle = step.elements.filter((element) => element !== this.running?.block);
-    const earlier = this.steps.slice(0, this.steps.indexOf(step)).map(this.#firstOpenBlock);
-    const running = earlier.findIndex((one) => one && one === this.running?.block);
-    if (running >= 0) return `The commands of step ${running + 1} are still running.`;
+    const incomplete = this.#firstIncompleteBlock(step);
+    if (!block && position < this.#reached) {
+      const passed = incomplete ? 'You have passed this step without completing it.' : 'You have passed this step.';
+      return `${passed} The picture has moved on, and may not match the text.`;
+    }
+    if (this.terminal.script.manual) return 'The tour needs a cluster in automatic mode. Click “Start over”.';
+    const running = this.running ? this.#positionOf(this.running) : position;
+    if (running < position) return `The commands of step ${running + 1} are still running.`;
+    const earlier = this.steps.slice(0, position).map(this.#firstIncompleteBlock);
     const skipped = earlier.find(Boolean);
     const skippedStep = `step ${earlier.indexOf(skipped) + 1}`;
 
-    if (block && idle.includes(block) && this.hasFailed(block)) {
+    if (block && block !== this.running && this.hasFailed(block)) {
       const cause = this.#contradiction(block);
       const isPrerequisite = skipped && this.#blocks.get(skipped)?.lease === this.#blocks.get(block)?.lease;
       const wasStopped = this.#surprises.get(block) === 'stopped';
       const observed = cause || (wasStopped ? 'These commands were stopped.' : 'These commands did not give the result that the tour expects.');
       const { leader, faults } = this.app.current();
-      if (isPrerequisite && !this.#contradiction(skipped)) return `${observed} Complete ${skippedStep} first, or click “Start over”.`;
+      const mayCatchUp = isPrerequisite && this.isOpen(skipped) && !this.#contradiction(skipped);
+      if (mayCatchUp) return `${observed} Complete ${skippedStep} first, or click “Start over”.`;
       if (cause) return `${observed} To see its result, click “Start over”.`;
-      const mayRetry = wasStopped && !isPrerequisite && leader && faults.length === 0;
+      if (isPrerequisite) return `${observed} To complete ${skippedStep} first, click “Start over”.`;
+      const mayRetry = wasStopped && leader && faults.length === 0;
       return `${observed} ${mayRetry ? 'Run them again.' : 'The terminal shows what happened.'}`;
     }
-    if (idle.some((element) => this.#surprises.has(element))) return 'The text describes the expected result, which your commands did not give.';
-    if (idle.some((element) => element === this.#repeatedInVain)) return 'The repetition did not give the result of the first run. You can continue the tour.';
+    if (incomplete && !this.isOpen(incomplete)) return 'The text describes the expected result, which your commands did not give.';
     return skipped ? `You have not completed ${skippedStep}, so your results may differ from the text.` : '';
   }
 }

@@ -146,8 +146,14 @@ func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 			p.click("Replay last election")
 			p.checkUncovered(".replay .map, .replay .time")
 			p.saveTourPicture(i+1, "replay")
+			p.enter("echo typed during a replay")
+			p.waitFor(visibleHeight + "(document.querySelector('.scrollback')) >= 60")
 		}
 	}
+	p.turnTo("Back", "Reject a stale write") // Its picture now shows bob, who has renewed his lease since.
+	p.waitForText("#tour .warning", movedOn)
+	p.saveTourPicture(7, "passed")
+	p.turnTo("Next", "What you have seen")
 	p.clickIn("#tour", "Freeze a client")
 	p.waitForText(".guide", "Freeze a client")
 	p.click("Tour")
@@ -156,15 +162,7 @@ func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 }
 
 func TestPlayground_LetsAStudentEditAndSkipSteps(t *testing.T) {
-	p := openTour(t, "Heal the network")
-	p.waitForText("#tour", "You have not completed step 2")
-	p.clickIn("#tour", "Edit")
-	p.waitFor("document.activeElement.value.endsWith('heal')")
-	p.press("; echo '<b>edited</b>'\r")
-	p.waitForText("#terminal .output", "<b>edited</b>")
-	p.waitForText("#tour", "Run again")
-
-	p.turnTo("Back", "Let the lease expire")
+	p := openTour(t, "Let the lease expire")
 	p.click("Skip the question")
 	p.clickIn("#tour", "Run")
 	p.waitForText("#terminal", "ALICE is not set")
@@ -173,6 +171,23 @@ func TestPlayground_LetsAStudentEditAndSkipSteps(t *testing.T) {
 		p.resize(size[0], size[1])
 		p.checkWidth(fmt.Sprint("the tour at ", size))
 	}
+
+	// The failed attempt has not ended the skipped step, so the student can follow the advice.
+	p.resize(1366, 680)
+	p.turnTo("Back", "Acquire a lease")
+	p.runBlock()
+	p.runBlock()
+	if got := p.texts("#tour .warning")[0]; got != "" {
+		t.Errorf("after the skipped step was completed, the tour warns: %s", got)
+	}
+
+	p.turnTo("Next", "Heal the network")
+	p.waitForText("#tour", "You have not completed step 3")
+	p.clickIn("#tour", "Edit")
+	p.waitFor("document.activeElement.value.endsWith('heal')")
+	p.press("; leasehold renew; echo '<b>edited</b>'\r") // A block continues after a failure.
+	p.waitForText("#terminal .output", "<b>edited</b>")
+	p.waitForText(".commands", "Done")
 }
 
 func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
@@ -192,25 +207,6 @@ func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
 	p.waitForText(".guide", "Figure 8")
 	p.click("Tour")
 	p.waitForText("#tour", "needs a cluster in automatic mode")
-}
-
-func TestPlayground_RepeatedCommandsNeverBlockTheTour(t *testing.T) {
-	p := openTour(t, "Write without a token")
-	p.runInstead("leasehold renew; echo value by alice, too late") // An open block continues after a failure.
-	p.waitForText("#tour", "Run again")
-	p.runInstead("leasehold renew; sleep 9999")
-	p.waitForText("#terminal", "Any later commands were not run")
-	p.waitForText("#tour", "The repetition did not give")
-
-	p.runInstead("sleep 9999")
-	p.waitForText("#tour", "Running…")
-	p.turnTo("Next", "Heal the network")
-	p.clickIn("#tour", "Run")
-	p.waitForText("#tour", "Run again")
-
-	// Now that a later block is done, a repetition could spoil its result.
-	p.turnTo("Back", "Write without a token")
-	p.waitForText(".commands [aria-disabled=true]", "Done")
 }
 
 // typeBlocks types the commands of a step into the terminal, one line at a time, and waits until the tour has accepted them.
@@ -344,6 +340,52 @@ func TestPlayground_TourCanBeReadOnAPhone(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPlayground_TourKeepsItsWarningAndTheOutputInView(t *testing.T) {
+	for _, size := range [][2]int64{{390, 720}, {360, 560}, {844, 340}, {1024, 768}} {
+		t.Run(fmt.Sprint(size[0], "x", size[1]), func(t *testing.T) {
+			p := openTour(t, "Find the token")
+			p.resize(size[0], size[1])
+			p.clickIn("#tour", "Run")
+			p.waitForText("#tour .warning", "Complete step 2 first")
+			p.waitForFrame()
+			if hidden := eval[int](p, "((e) => Math.floor(e.getBoundingClientRect().height) - "+visibleHeight+"(e))(document.querySelector('#tour .warning'))"); hidden > 2 {
+				t.Errorf("%d pixels of the warning are out of view, want none", hidden)
+			}
+			p.enter("help")
+			if got := eval[int](p, visibleHeight+"(document.querySelector('.scrollback'))"); got < 60 {
+				t.Errorf("after a typed command, the output has %d pixels, want at least 60", got)
+			}
+			p.saveTourPicture(3, fmt.Sprint(size[0], "x", size[1]))
+			p.clickIn("#tour", "Read on anyway") // The warning must not cover it permanently.
+		})
+	}
+}
+
+func TestPlayground_TourAsksBeforeItStartsOver(t *testing.T) {
+	p := openTour(t, "Acquire a lease")
+	p.runBlock()
+	p.clickIn("#tour", "Start over")
+	p.waitForText("dialog", "This discards the nodes")
+	p.clickIn("dialog", "Cancel")
+	p.waitForText(".commands", "Done")
+
+	p.clickIn("#tour", "Start over")
+	p.submitDialog("Start over", nil)
+	p.waitForText("#tour .head", "Step 1 of")
+	p.turnTo("Next", "Acquire a lease")
+	p.waitForNoText(".commands", "Done")
+}
+
+func TestPlayground_TourLeadsToThePuzzles(t *testing.T) {
+	p := openTour(t, "What you have seen")
+	link := format(findControl, "#tour", "new cluster in manual mode")
+	if target := eval[string](p, link+".target"); target != "_blank" {
+		t.Errorf("the link has the target %q, want _blank, which keeps the tour's cluster", target)
+	}
+	p.navigate(eval[string](p, link+".href"))
+	p.waitForText("#bar", "Goal: ")
 }
 
 func TestPlayground_TourNamesAMissingPartition(t *testing.T) {
