@@ -150,7 +150,7 @@ func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 			p.waitFor(visibleHeight + "(document.querySelector('.scrollback')) >= 60")
 		}
 	}
-	p.turnTo("Back", "Reject a stale write") // Its picture now shows bob, who has renewed his lease since.
+	p.turnTo("Back", "Reject a stale write") // Later steps have added to its picture.
 	p.waitForText("#tour .warning", movedOn)
 	p.saveTourPicture(7, "passed")
 	p.turnTo("Next", "What you have seen")
