@@ -13,6 +13,7 @@
  *   The last name is the holder after the block.
  * @property {(facts: Facts) => boolean} [isDone] Recognizes the block's effect, however the student has caused it.
  * @property {(facts: Facts) => string} [obstacle] Names any other fact that makes the block's result impossible.
+ * @property {string} [remedy] How the student can remove that obstacle.
  * @property {(facts: Facts) => string} [explain] Adds to the answer of the step's question.
  */
 
@@ -47,13 +48,13 @@ const firstReport = ({ log }) => log.all().find(({ kind, register, token }) => k
 /** @type {(facts: Facts) => boolean} */
 function aliceWroteFirst(facts) {
   const write = firstReport(facts);
-  const [alice, bob] = [Number(facts.variables.get('ALICE')), Number(tokenOf(facts, nightly, 'bob'))];
-  return write?.token === alice && alice < bob && write.index > bob;
+  return write?.token === Number(facts.variables.get('ALICE')) && write.index > Number(tokenOf(facts, nightly, 'bob'));
 }
 
 /** @type {(facts: Facts) => string} */
-function earlierWrite(facts) {
-  const write = firstReport(facts);
+function spoiledWrite(facts) {
+  const [write, alice] = [firstReport(facts), Number(facts.variables.get('ALICE'))];
+  if (alice >= Number(tokenOf(facts, nightly, 'bob'))) return `This step needs alice’s old token, but ALICE is ${alice}, which is not lower than bob’s token.`;
   return write && !aliceWroteFirst(facts) ? `This step needs a new register, but report was written with token ${write.token} in log entry ${write.index}.` : '';
 }
 
@@ -83,14 +84,14 @@ export const expectations = {
   'Find the token': [{ ...aliceHolds, isDone: hasToken('ALICE', 'alice') }],
   'Let the lease expire': [{ lease: nightly, holders: [nobody, 'alice', 'bob'], isDone: hasToken('BOB', 'bob'), explain: explainBobsToken }],
   'Write without a token': [bobHolds],
-  'Write with a token': [{ ...bobHolds, isDone: aliceWroteFirst, obstacle: earlierWrite }],
+  'Write with a token': [{ ...bobHolds, isDone: aliceWroteFirst, obstacle: spoiledWrite }],
   'Reject a stale write': [bobHolds],
   'Kill the leader': [bobHolds],
   'Lose the quorum': [bobHolds, bobHolds],
   'Split the network': [
     {},
     { lease: weekly, holders: [nobody, 'bob'], isDone: holds(weekly, 'bob') },
-    { lease: weekly, holders: ['bob'], obstacle: missingPartition },
+    { lease: weekly, holders: ['bob'], obstacle: missingPartition, remedy: 'Type “scripts/cluster.sh partition n1,n2”.' },
   ],
 };
 
@@ -100,6 +101,9 @@ export const expectations = {
  * @param {Facts} facts
  */
 export const contradiction = (expectation, facts) => wrongHolder(expectation, facts) || (expectation.obstacle?.(facts) ?? '');
+
+/** @type {(expectation: Expectation, facts: Facts) => string} Says what to do about a contradiction. */
+export const remedy = (expectation, facts) => (!wrongHolder(expectation, facts) && expectation.remedy) || 'To see its result, click “Start over”.';
 
 /** @type {(expectation: Expectation, facts: Facts) => string} */
 function wrongHolder({ lease = '', holders = [] }, facts) {

@@ -4,15 +4,14 @@
 // completes the block. Any other block must have been run or typed, and must have printed its example output.
 // No block is completed while a known fact contradicts its text.
 //
-// The story only moves forward. A block is closed when it is complete, or when the student gives it up, and all
-// earlier tasks are closed with it. A step is passed when it has no open block, and the student has gone to work
-// on a later step. A passed step can only be read, and says that the picture has moved on.
+// A block is closed when it is complete, or when the student gives it up. A closed block can only be read. A step
+// without an open block is passed once the student has gone to work on a later step.
 //
 // The terminal runs one input at a time, but the log arrives separately, and may trail the output. So the verdict
 // on a run waits briefly for the log, and a block is still completed if its effect appears later.
 
 import { sleep } from '../../web/net/api.mjs';
-import { contradiction, expectations } from './tourlog.mjs';
+import { contradiction, expectations, remedy } from './tourlog.mjs';
 import { hasCommands, isCommand, isExpected, isQuestion } from './tourtext.mjs';
 
 /** @import { App } from '../../web/app.mjs' */
@@ -30,7 +29,7 @@ export class Progress {
   /** @type {(block: Element) => void} */
   onclose = () => {};
 
-  /** @type {Set<Element>} The open tasks, in the order of the tour. */
+  /** @type {Set<Element>} The open tasks. */
   #open;
 
   /** @type {Set<Element>} The blocks that have given their result. */
@@ -42,7 +41,7 @@ export class Progress {
   /** @type {Map<Element, Ending>} How the latest run of a block ended, if that run did not give the block's result. */
   #surprises = new Map();
 
-  /** The position of the step whose block was closed last, or of a later step in which commands have run since. */
+  /** The position of the furthest step with a complete block, or of a later step in which commands have run since. */
   #reached = 0;
 
   /** What the student has typed since the last block was closed, and what that has printed. */
@@ -90,19 +89,18 @@ export class Progress {
   /** @param {Element} question */
   answer(question) { this.#open.delete(question); }
 
-  /** @type {(block: Element) => void} Closes a block and all tasks before it. */
+  /** @type {(block: Element) => void} Closes a block. A question before it is closed too, because its answer is now known. */
   close(block) {
-    const tasks = [...this.#open];
-    this.#open = new Set(tasks.slice(tasks.indexOf(block) + 1));
-    this.#reached = this.#positionOf(block);
+    const { elements } = this.steps[this.#positionOf(block)];
+    for (const task of elements.slice(0, elements.indexOf(block) + 1)) this.#open.delete(task);
     this.#typed = { text: '', output: '' };
     this.onclose(block);
   }
 
   /** @param {Element} block */
   #succeed(block) {
-    if (!this.isOpen(block)) return;
     this.#complete.add(block);
+    this.#reached = Math.max(...[...this.#complete].map(this.#positionOf));
     this.close(block);
   }
 
@@ -124,7 +122,7 @@ export class Progress {
    * @param {Promise<Ending>} ending
    */
   async followRun(block, ending) {
-    if (!this.isOpen(block)) return; // The block was closed while its commands waited in the input field.
+    if (this.isComplete(block)) return; // The block was completed while its commands waited in the input field.
     this.running = block;
     this.#reached = Math.max(this.#reached, this.#positionOf(block));
     const how = await ending;
@@ -168,7 +166,7 @@ export class Progress {
     const incomplete = this.#firstIncompleteBlock(step);
     if (!block && position < this.#reached) {
       const passed = incomplete ? 'You have passed this step without completing it.' : 'You have passed this step.';
-      return `${passed} The picture has moved on, and may not match the text.`;
+      return `${passed} The picture may have moved on since then, so it may not match the text.`;
     }
     if (this.terminal.script.manual) return 'The tour needs a cluster in automatic mode. Click “Start over”.';
     const running = this.running ? this.#positionOf(this.running) : position;
@@ -185,8 +183,7 @@ export class Progress {
       const { leader, faults } = this.app.current();
       const mayCatchUp = isPrerequisite && this.isOpen(skipped) && !this.#contradiction(skipped);
       if (mayCatchUp) return `${observed} Complete ${skippedStep} first, or click “Start over”.`;
-      if (cause) return `${observed} To see its result, click “Start over”.`;
-      if (isPrerequisite) return `${observed} To complete ${skippedStep} first, click “Start over”.`;
+      if (cause) return `${observed} ${remedy(this.#blocks.get(block) ?? {}, this.facts)}`;
       const mayRetry = wasStopped && leader && faults.length === 0;
       return `${observed} ${mayRetry ? 'Run them again.' : 'The terminal shows what happened.'}`;
     }

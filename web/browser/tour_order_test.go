@@ -7,7 +7,7 @@ import (
 
 // These tests turn back to earlier steps of the tour.
 
-const movedOn = "The picture has moved on"
+const movedOn = "The picture may have moved on"
 
 // checkReadOnly checks that the step has no control that runs commands or answers a question.
 func (p *page) checkReadOnly() {
@@ -35,9 +35,11 @@ func TestPlayground_TourLetsAPassedStepOnlyBeRead(t *testing.T) {
 	// The terminal still accepts those commands, but the write that follows is not stale.
 	p.enter("ALICE=$BOB")
 	p.turnTo("Next", "Write with a token")
+	p.waitForText("#tour .warning", "This step needs alice’s old token")
 	p.click("Skip the question")
 	p.clickIn("#tour", "Run")
-	p.waitForText("#tour .warning", "report was written with token")
+	p.waitForText("#terminal", "accepted")
+	p.waitForText("#tour article", "Read on anyway")
 	p.waitForNoText("#tour article", "is right")
 }
 
@@ -59,18 +61,25 @@ func TestPlayground_TourMovesOnWithTheFirstCommandOfALaterStep(t *testing.T) {
 	}
 }
 
-func TestPlayground_TourPassesASkippedStepWhenALaterStepIsComplete(t *testing.T) {
-	p := openTour(t, "Write without a token")
-	p.runBlock()
-	p.waitForText("#tour .warning", "You have not completed step 2")
+func TestPlayground_TourKeepsASkippedStepOpen(t *testing.T) {
+	p := openTourWithAlice(t)
+	p.turnTo("Next", "Write without a token")
+	p.clickIn("#tour", "Read on anyway")
 	p.turnTo("Back", "Let the lease expire")
-	p.waitForText("#tour .warning", "You have passed this step without completing it. "+movedOn)
-	p.waitForText(".commands", "Not completed")
-	p.waitForText("#tour article", "Answer 3 is right")
-	p.checkReadOnly()
+	p.waitForNoText("#tour article", "is right")
+	p.runBlock()
+	p.turnTo("Next", "Write with a token")
+	p.waitForNoText("#tour .warning", "Start over")
+}
 
-	// The student can no longer go back to complete step 2, so the tour must not advise that.
-	p.turnTo("Next", "Reject a stale write")
-	p.clickIn("#tour", "Run")
-	p.waitForText("#tour .warning", "To complete step 2 first, click “Start over”.")
+func TestPlayground_TourCreditsCommandsThatRunAfterTheirBlockWasGivenUp(t *testing.T) {
+	p := openTour(t, "Write without a token")
+	p.runInstead("leasehold register gte draft")
+	p.waitForText("#tour article", "Read on anyway")
+	p.clickIn("#tour", "Edit")
+	p.clickIn("#tour", "Read on anyway")
+	p.waitForText(".commands", "Not completed")
+	p.clickOn("#terminal textarea")
+	p.press("\r")
+	p.waitForText(".commands", "Done")
 }

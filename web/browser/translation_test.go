@@ -61,7 +61,7 @@ func TestPlayground_TourContinuesOnATranslatedPage(t *testing.T) {
 		p.clickIn("#tour", "Next")
 		p.waitForText("#tour .head", fmt.Sprintf("Step %d of", i+2))
 		p.takeStep(step)
-		p.waitForText("#tour .commands", "Run again")
+		p.waitForText("#tour .commands", "Done")
 		p.waitFor("document.querySelector('#tour .head font') && document.querySelector('#tour article font')")
 	}
 }
