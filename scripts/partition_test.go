@@ -130,7 +130,8 @@ func TestStart_DoesNotWaitForANodeThatOthersHaveCutOff(t *testing.T) {
 	for _, node := range []string{"n1", "n2"} {
 		c.send(t, node, "POST", "/v1/faults", `{"fault":"cut","peers":["n3"],"duration_ms":600000}`).expect(t, 200)
 	}
-	c.do(t, "start", "n3").expect(t, 0, "these links are cut: n1-n3, n2-n3\n")
+	await(t, "a leader", func() bool { return c.status(t, "n1").Role == "leader" || c.status(t, "n2").Role == "leader" })
+	c.do(t, "start", "n3").expect(t, 0, "these links are cut: n1-n3, n2-n3\n", " leads at ")
 }
 
 func TestPartition_IncludesANodeThatIsAddedLater(t *testing.T) {
@@ -140,6 +141,11 @@ func TestPartition_IncludesANodeThatIsAddedLater(t *testing.T) {
 	c.do(t, "add").expect(t, 0)
 	c.do(t, "status").expect(t, 0, "partitioned: n3 | n1 n2 n4")
 	c.expectCuts(t, "n4:n3")
+
+	// No other node has a cut to n4, so only n4 itself shows that the partition has ended.
+	c.send(t, "n4", "DELETE", "/v1/faults", "").expect(t, 200)
+	c.do(t, "restart", "n4").expect(t, 0, "these links are cut: n1-n3, n2-n3\n")
+	c.expectCuts(t, "n4:")
 }
 
 func TestPartition_WithRolesAndNodesThatAreDown(t *testing.T) {

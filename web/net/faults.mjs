@@ -49,15 +49,19 @@ export const remainders = (faults, id, now) => faults.flatMap(({ node, fault, to
 });
 
 /**
- * Injects new faults, and then heals old faults. In that order, no message slips through in between.
+ * Injects new faults, and then heals old faults. In that order, no message slips through in between. A node
+ * that does not respond does not hold up the other nodes.
  * @param {Api} api
  * @param {FaultSpan[]} old
  * @param {ReturnType<typeof remainders>} replacements
  */
 export async function replace(api, old, replacements) {
-  for (const { node, fault } of replacements) {
-    const result = await api.request(node, '/v1/faults', { body: fault });
-    if (!result.ok) return result;
-  }
-  return heal(api, old);
+  const results = await Promise.all([...Map.groupBy(old, ({ node }) => node)].map(async ([id, faults]) => {
+    for (const { fault } of replacements.filter(({ node }) => node === id)) {
+      const result = await api.request(id, '/v1/faults', { body: fault });
+      if (!result.ok) return result;
+    }
+    return heal(api, faults);
+  }));
+  return results.find((result) => !result.ok) ?? results[0];
 }

@@ -9,6 +9,7 @@ import { newHistory, record } from '../model/history.mjs';
 import { failureText } from '../model/words.mjs';
 import { Api } from '../net/api.mjs';
 import { advice, curl, faultCommand, healCommand, limitCommand, nodeCommand, program, serverFlag } from '../net/commands.mjs';
+import { remainders, replace } from '../net/faults.mjs';
 import { Transcript } from '../net/transcript.mjs';
 import { fakeNodes } from './raftfixtures.mjs';
 
@@ -129,6 +130,17 @@ test('lifted faults are named by ID unless none remains, and without the limits 
   assert.deepEqual(transcript.healCommands(faults().slice(0, 3)).match(/heal \w+/g), ['heal f2', 'heal f3']);
   await transcript.addAction('a fault that no node has reported yet', Promise.resolve(ok));
   assert.match(transcript.healCommands(faults()), /heal f1 --server \S+n2$/);
+});
+
+test('a silent node does not keep the other nodes from replacing their faults', async () => {
+  const sent = [];
+  const request = async (node, path, { method = 'POST', body }) => {
+    sent.push(`${node} ${method} ${body?.peers ?? path}`);
+    return { ok: node !== 'n3' };
+  };
+  const old = ['n3', 'n4'].map((node) => ({ node, to: 9000, fault: fault('f1', { fault: 'cut', peers: ['n1', 'n2'] }) }));
+  assert.equal((await replace({ request }, old, remainders(old, 'n1', 0))).ok, false);
+  assert.deepEqual(sent, ['n3 POST n2', 'n4 POST n2', 'n4 DELETE /v1/faults/f1']);
 });
 
 test('the list starts anew for another cluster, whether or not that cluster has an ID', async (t) => {

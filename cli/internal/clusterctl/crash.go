@@ -26,6 +26,9 @@ func (c *cluster) liveTargets(command string, words []string) (nodes nodeList, p
 	if err := c.open(); err != nil {
 		return nil, nil, err
 	}
+	if err := c.forgetEndedPartition(); err != nil { // it may wait for the lock, so it precedes the search for processes
+		return nil, nil, err
+	}
 	if command == "resume" {
 		nodes, err = c.resolveIDs(command, words, paused)
 	} else {
@@ -41,7 +44,7 @@ func (c *cluster) liveTargets(command string, words []string) (nodes nodeList, p
 		}
 		return nil, nil, failf("%s is not running", down[0])
 	}
-	return nodes, procs, c.forgetEndedPartition()
+	return nodes, procs, nil
 }
 
 func (c *cluster) kill(args []string) error {

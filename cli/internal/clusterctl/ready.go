@@ -76,9 +76,11 @@ func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 	case isManual:
 		c.settle()
 		leader = c.leader()
-	case leader == "":
+	case leader == "" && split.exists():
 		c.reportFaults()
 		return nil
+	case leader == "":
+		leader = c.leader()
 	}
 	c.reportFastFailover()
 	if leader != "" {

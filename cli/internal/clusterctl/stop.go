@@ -68,6 +68,9 @@ var filesOfLiveCluster = func() []string {
 
 // shutDown stops nodes gracefully, and kills those that take too long.
 func (c *cluster) shutDown(procs processSet) error {
+	if err := c.forgetEndedPartition(); err != nil {
+		return err
+	}
 	for node, p := range procs {
 		// If this command is interrupted, the marker distinguishes a stopped node from a crashed node.
 		if exists(c.path(node + ".pid")) {
