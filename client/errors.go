@@ -230,8 +230,8 @@ func describeCause(cause error) string {
 	case is(cause, context.DeadlineExceeded):
 		return "no response in time"
 	case is(cause, http.ErrSchemeMismatch):
-		return "the server has no TLS; write http:// before each address, " +
-			"and except on loopback, use no key and no CA (LEASEHOLD_KEY, LEASEHOLD_CA)"
+		return "the server has no TLS; write http:// before each address, use no CA (LEASEHOLD_CA), " +
+			"and use no key (LEASEHOLD_KEY) unless you want to send it unencrypted"
 	}
 	innermost := cause
 	for e := cause; e != nil; e = errors.Unwrap(e) {

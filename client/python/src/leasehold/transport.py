@@ -226,8 +226,8 @@ class Transport:
             return os.strerror(error.errno)
         if isinstance(error, ssl.SSLError) and getattr(error, "reason", "") == "WRONG_VERSION_NUMBER":
             return (
-                "the server has no TLS; write http:// before each address, "
-                "and except on loopback, use no key and no CA (LEASEHOLD_KEY, LEASEHOLD_CA)"
+                "the server has no TLS; write http:// before each address, use no CA (LEASEHOLD_CA), "
+                "and use no key (LEASEHOLD_KEY) unless you want to send it unencrypted"
             )
         message = str(error) or "the connection broke"
         return message.replace(self._config.key, "<key>") if self._config.key else message
