@@ -113,9 +113,11 @@ func TestRecipe_OneClusterForTheWholeRoom(t *testing.T) {
 	blocks := recipe(t, "operate/classroom.md", "One cluster for the whole room", 2)
 	const browser = "curl -fsS -H 'Origin: http://lab.example:8110' http://lab.example:8110"
 	onMachines(t,
+		"export LEASEHOLD_SERVER=10.0.0.1:8001 # from the other recipe",
 		strings.TrimSpace(blocks[0])+" &",
 		"await http://lab.example:8110/readyz",
 		blocks[1],
+		"leasehold get --server lab.example:8110 jobs/daily",
 		browser+"/ -H 'Accept: text/html' | grep '<title>'",
 		browser+`/nodes/n2/v1/faults -d '{"fault":"cut","duration_ms":1}'`,
 		browser+`/nodes/n2/v1/control -d '{"node":"n1","action":"kill"}'`,
