@@ -26,15 +26,16 @@ func (c *cluster) liveTargets(command string, words []string) (nodes nodeList, p
 	if err := c.open(); err != nil {
 		return nil, nil, err
 	}
-	if err := c.forgetEndedPartition(); err != nil { // it may wait for the lock, so it precedes the search for processes
-		return nil, nil, err
-	}
 	if command == "resume" {
 		nodes, err = c.resolveIDs(command, words, paused)
 	} else {
 		nodes, err = c.resolve(words)
 	}
 	if err != nil {
+		return nil, nil, err
+	}
+	// This call takes the lock. It therefore follows the wait for an election, and precedes the search for processes.
+	if err := c.forgetEndedPartition(); err != nil {
 		return nil, nil, err
 	}
 	procs = c.processesOf(nodes)
