@@ -13,7 +13,6 @@
  *   The last name is the holder after the block.
  * @property {(facts: Facts) => boolean} [isDone] Recognizes the block's effect, however the student has caused it.
  * @property {(facts: Facts) => string} [obstacle] Names any other fact that makes the block's result impossible.
- * @property {string} [remedy] How the student can remove that obstacle.
  * @property {(facts: Facts) => string} [explain] Adds to the answer of the step's question.
  */
 
@@ -91,7 +90,7 @@ export const expectations = {
   'Split the network': [
     {},
     { lease: weekly, holders: [nobody, 'bob'], isDone: holds(weekly, 'bob') },
-    { lease: weekly, holders: ['bob'], obstacle: missingPartition, remedy: 'Type “scripts/cluster.sh partition n1,n2”.' },
+    { lease: weekly, holders: ['bob'], obstacle: missingPartition },
   ],
 };
 
@@ -101,9 +100,6 @@ export const expectations = {
  * @param {Facts} facts
  */
 export const contradiction = (expectation, facts) => wrongHolder(expectation, facts) || (expectation.obstacle?.(facts) ?? '');
-
-/** @type {(expectation: Expectation, facts: Facts) => string} Says what to do about a contradiction. */
-export const remedy = (expectation, facts) => (!wrongHolder(expectation, facts) && expectation.remedy) || 'To see its result, click “Start over”.';
 
 /** @type {(expectation: Expectation, facts: Facts) => string} */
 function wrongHolder({ lease = '', holders = [] }, facts) {

@@ -11,7 +11,7 @@
 // on a run waits briefly for the log, and a block is still completed if its effect appears later.
 
 import { sleep } from '../../web/net/api.mjs';
-import { contradiction, expectations, remedy } from './tourlog.mjs';
+import { contradiction, expectations } from './tourlog.mjs';
 import { hasCommands, isCommand, isExpected, isQuestion } from './tourtext.mjs';
 
 /** @import { App } from '../../web/app.mjs' */
@@ -171,9 +171,8 @@ export class Progress {
     if (this.terminal.script.manual) return 'The tour needs a cluster in automatic mode. Click “Start over”.';
     const running = this.running ? this.#positionOf(this.running) : position;
     if (running < position) return `The commands of step ${running + 1} are still running.`;
-    const earlier = this.steps.slice(0, position).map(this.#firstIncompleteBlock);
-    const skipped = earlier.find(Boolean);
-    const skippedStep = `step ${earlier.indexOf(skipped) + 1}`;
+    const earlier = this.steps.slice(0, position);
+    const skipped = earlier.map(this.#firstOpenBlock).find(Boolean);
 
     if (block && block !== this.running && this.hasFailed(block)) {
       const cause = this.#contradiction(block);
@@ -181,13 +180,13 @@ export class Progress {
       const wasStopped = this.#surprises.get(block) === 'stopped';
       const observed = cause || (wasStopped ? 'These commands were stopped.' : 'These commands did not give the result that the tour expects.');
       const { leader, faults } = this.app.current();
-      const mayCatchUp = isPrerequisite && this.isOpen(skipped) && !this.#contradiction(skipped);
-      if (mayCatchUp) return `${observed} Complete ${skippedStep} first, or click “Start over”.`;
-      if (cause) return `${observed} ${remedy(this.#blocks.get(block) ?? {}, this.facts)}`;
+      if (isPrerequisite && !this.#contradiction(skipped)) return `${observed} Complete step ${this.#positionOf(skipped) + 1} first, or click “Start over”.`;
+      if (cause) return `${observed} To see its result, click “Start over”.`;
       const mayRetry = wasStopped && leader && faults.length === 0;
       return `${observed} ${mayRetry ? 'Run them again.' : 'The terminal shows what happened.'}`;
     }
     if (incomplete && !this.isOpen(incomplete)) return 'The text describes the expected result, which your commands did not give.';
-    return skipped ? `You have not completed ${skippedStep}, so your results may differ from the text.` : '';
+    const unfinished = earlier.findIndex(this.#firstIncompleteBlock);
+    return unfinished >= 0 ? `You have not completed step ${unfinished + 1}, so your results may differ from the text.` : '';
   }
 }

@@ -83,3 +83,14 @@ func TestPlayground_TourCreditsCommandsThatRunAfterTheirBlockWasGivenUp(t *testi
 	p.press("\r")
 	p.waitForText(".commands", "Done")
 }
+
+func TestPlayground_TourAdvisesASkippedStepAfterABlockThatWasGivenUp(t *testing.T) {
+	p := openTour(t, "Acquire a lease")
+	p.runBlock()
+	p.runInstead("leasehold acqiure")
+	p.clickIn("#tour", "Read on anyway")
+	p.turnTo("Next", "Let the lease expire")
+	p.click("Skip the question")
+	p.clickIn("#tour", "Run")
+	p.waitForText("#tour .warning", "Complete step 3 first")
+}

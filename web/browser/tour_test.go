@@ -394,9 +394,7 @@ func TestPlayground_TourNamesAMissingPartition(t *testing.T) {
 	p.runBlock()
 	p.runBlock()
 	p.enter("heal")
-	p.waitForText("#tour .warning", "This step needs a partition, but no node is cut off from the others. Type “scripts/cluster.sh partition n1,n2”.")
-	p.enter("scripts/cluster.sh partition n1,n2")
-	p.waitForNoText("#tour .warning", "This step needs")
+	p.waitForText("#tour .warning", "This step needs a partition, but no node is cut off from the others. To see its result, click “Start over”.")
 }
 
 func TestPlayground_TourAsksBeforeAReloadOnlyIfStepsWouldBeLost(t *testing.T) {
