@@ -153,7 +153,7 @@ func TestInspect_TakesTheSchemeFromTheServersVariable(t *testing.T) {
 	t.Parallel()
 	s := startSingleNode(t)
 	line := "inspect --data " + strconv.Quote(s.data)
-	runIn(t, map[string]string{serversVariable: "https://" + s.address}, line).expect(t, exitUnavailable, "", "HTTPS client")
+	runIn(t, map[string]string{serversVariable: "https://" + s.address}, line).expect(t, exitUnavailable, "", "the server has no TLS")
 	runIn(t, map[string]string{serversVariable: "http://" + s.address}, line).expect(t, exitDone, "read from the running node", "")
 }
 
