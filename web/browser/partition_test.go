@@ -48,6 +48,7 @@ func TestEvents_ReplacedCutsAreNotHeals(t *testing.T) {
 	c.script("partition", "n1,n2")
 	p.expectDown(c.node("n1"))
 	c.node("n1").kill()
+	p.waitForText("#events", "is no longer running") // a restart between two polls would not be listed
 	c.node("n1").start()
 	p.waitForText("#events", "n1 is running again.")
 	c.script("isolate", "n2")
