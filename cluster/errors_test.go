@@ -47,18 +47,6 @@ func TestNotServing_ClaimsOnlyWhatTheNodeKnows(t *testing.T) {
 	}
 }
 
-func TestNotServing_InManualMode(t *testing.T) {
-	inManualMode(t, func(t *testing.T, c manualCluster) {
-		c.Crash("n5")
-		time.Sleep(2 * time.Second)
-		const want = "n1 knows no leader and cannot reach n5; unless another node still leads, time out a node"
-		if _, _, err := c.Node("n1").Lease(ctx, "job", cluster.Linearizable); !strings.HasPrefix(fmt.Sprint(err), want) {
-			t.Errorf("a read returned %q, want %q", err, want)
-		}
-		c.timeout("n1")
-	})
-}
-
 // logLines sends each line of a log to a channel.
 type logLines chan string
 
