@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Fails if a public Go package has changed incompatibly since the last release, unless the section
-# "Changes since" of CHANGELOG.md has the exact name in backquotes, such as `client.Lease.Token`.
+# Fails if a public Go package has changed incompatibly since the last release, unless the upgrade steps
+# of CHANGELOG.md quote that change in backquotes, such as `client.Lease.Token: removed`. The name alone
+# does not suffice, because a step may mention it for another reason.
 #
 # The release is read from the git history. If it is missing, as in a shallow clone, the script says
 # so and succeeds. If the variable CI is set, a missing release is an error.
@@ -43,15 +44,15 @@ for package in $public; do breaks "$package"; done >"$work/breaks"
 shown=$(go -C "$work/old" doc -all ./client | grep -Eo 'lease\.[A-Z][A-Za-z0-9]*' | paste -s -d '|' -)
 breaks lease | sed -E -n "/^($shown)[.,:]/p" >>"$work/breaks"
 
-unreleased=$(sed -n "/^## Changes since $release/,/^## /p" CHANGELOG.md)
+steps=$(sed -n "/^## Changes since $release/,/^## /p" CHANGELOG.md | sed -n '/^### Upgrade steps/,/^##/p')
 failed=0
 while read -r change; do
-  [[ $unreleased != *\`"${change%%[,:]*}"\`* ]] || continue
+  [[ $steps != *\`"$change"\`* ]] || continue
   echo "apidiff: incompatible change since $release: $change"
   failed=1
 done <"$work/breaks"
 if ((failed)); then
-  echo 'Undo these changes, or name them in an upgrade step, as "Compatibility" in CONTRIBUTING.md describes.'
+  echo 'Undo these changes, or quote them in an upgrade step, as "Compatibility" in CONTRIBUTING.md describes.'
   exit 1
 fi
 echo "apidiff: no unexpected change since $release"

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -72,12 +73,16 @@ func TestAPIDiff_FailsOnlyOnUnannouncedBreaksOfPublicNames(t *testing.T) {
 	r.write(t, "examples/nodes/nodes.go", "package nodes\n\nfunc Start(string) {}\n")
 	r.write(t, "fence/sqlfence/items.go", "package sqlfence\n\ntype Items[K any] struct{}\n")
 	r.write(t, "lease/lease.go", "package lease\n\ntype FieldError struct{}\n")
-	// A longer name, a shorter name and a name in another section do not announce a break.
-	check("`client.NewAPI` `sqlfence.Items`\n## Older releases\n`nodes.Start`").expect(t, 1,
+	changes := []string{
 		"client.New: removed", "nodes.Start: changed from func(int) to func(string)",
-		"sqlfence.Items.Claim: removed", "lease.FieldError.Field: removed")
+		"sqlfence.Items.Claim: removed", "lease.FieldError.Field: removed",
+	}
+	const steps = "\n### Upgrade steps\n"
+	quoted := "`" + strings.Join(changes, "` `") + "`"
+	// Neither a name alone nor a change outside the current upgrade steps announces a break.
+	check(quoted+steps+"`client.New` `nodes.Start: removed`\n## Older releases"+steps+quoted).expect(t, 1, changes...)
 
-	const announced = "### Upgrade steps\n`client.New` `nodes.Start` `sqlfence.Items.Claim` `lease.FieldError.Field`"
+	announced := steps + quoted
 	check(announced).expect(t, 0)
 
 	r.write(t, "httpapi/wire/wire.go", "package wire\n\nvar Broken = missing\n")
