@@ -51,7 +51,7 @@ var calls = []struct {
 // be encoded as JSON.
 var mayPanic = []string{
 	"fence/middleware.go", "fsm/command.go",
-	"httpapi/response.go", "httpapi/events.go", "httpapi/lab.go", "httpapi/problem.go", "httpapi/routes.go", "httpapi/stream.go",
+	"httpapi/response.go", "httpapi/lab.go", "httpapi/problem.go", "httpapi/routes.go", "httpapi/stream.go",
 }
 
 // mayMatchCause lists the files of the Go client that are meant to examine the errors of its caller.
@@ -60,8 +60,7 @@ var mayMatchCause = []string{"client/cause.go", "client/elect.go"}
 // maySleep lists the test files that may sleep in real time, because real processes cannot use the
 // virtual time of testing/synctest.
 var maySleep = []string{
-	"cli/delay_linux_test.go",      // the length of a pause and the moment of a signal are inputs of the tests
-	"examples/child/child_test.go", // the child processes sleep until they are killed
+	"cli/delay_linux_test.go", // the length of a pause and the moment of a signal are inputs of the tests
 }
 
 func isProgram(s *source) bool { return s.tree.Name.Name == "main" || s.pkg == "cli" }

@@ -59,7 +59,7 @@ func (s *source) found(at ast.Node, rule, format string, args ...any) {
 
 // lint checks the files of a module and skips nested modules. It stops at the first syntax error.
 func lint(module fs.FS) (findings []string, err error) {
-	return findings, fs.WalkDir(module, ".", func(name string, entry fs.DirEntry, err error) error {
+	err = fs.WalkDir(module, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -81,6 +81,7 @@ func lint(module fs.FS) (findings []string, err error) {
 		findings = append(findings, s.findings...)
 		return nil
 	})
+	return findings, err
 }
 
 // isIgnored reports whether a directory contains no packages of this project.
