@@ -66,13 +66,8 @@ func TestMutants_AreCaught(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	known := false
 	var noteNotSeeded sync.Once
-	for _, m := range all {
-		if *hunted != "all" && !slices.Contains(strings.Split(*hunted, ","), m.ID) {
-			continue
-		}
-		known = true
+	for _, m := range selectHunted(t, all) {
 		t.Run(m.ID, func(t *testing.T) {
 			h := Hunt{Root: root(t), Dir: t.TempDir(), Seeds: *seeds}
 			k, err := h.Look(t.Context(), m)
@@ -91,9 +86,22 @@ func TestMutants_AreCaught(t *testing.T) {
 			}
 		})
 	}
-	if !known {
-		t.Fatalf("there is no mutant %s", *hunted)
+}
+
+// selectHunted returns the mutants that the flag -hunt names.
+func selectHunted(t *testing.T, all []Mutant) (selected []Mutant) {
+	t.Helper()
+	if *hunted == "all" {
+		return all
 	}
+	for id := range strings.SplitSeq(*hunted, ",") {
+		i := slices.IndexFunc(all, func(m Mutant) bool { return m.ID == id })
+		if i < 0 {
+			t.Fatalf("there is no mutant %q", id)
+		}
+		selected = append(selected, all[i])
+	}
+	return selected
 }
 
 func TestParse_SecondLine_ChoosesTheHunter(t *testing.T) {
