@@ -59,7 +59,7 @@ type Lease struct {
 
 func newLease(c *Client, values context.Context, g wire.Grant, ttl time.Duration, sent instant) *Lease {
 	l := &Lease{
-		client: c, name: g.Name, token: g.Token, generation: cmp.Or(g.Generation, g.Token), clusterID: g.ClusterID,
+		client: c, name: g.Name, token: g.Token, generation: g.Generation, clusterID: g.ClusterID,
 		changing: make(chan struct{}, 1), released: make(chan struct{}), schedule: schedule{heapIndex: -1},
 	}
 	l.work = []*interruption.Record{{}}

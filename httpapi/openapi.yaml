@@ -1692,7 +1692,7 @@ components:
     # Responses.
     Grant:
       type: object
-      required: [name, holder, token, ttl_ms, remaining_ms, value, request_id, replayed, cluster_id, term, index]
+      required: [name, holder, token, ttl_ms, remaining_ms, value, request_id, replayed, cluster_id, term, index, generation]
       properties:
         name: {$ref: '#/components/schemas/NameOrSlot'}
         holder: {$ref: '#/components/schemas/Holder'}

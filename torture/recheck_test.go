@@ -80,8 +80,8 @@ func TestRecheck_CallInFlight(t *testing.T) {
 	}
 	firstAttemptMissing := []history.Record{
 		entry(1, "a"), entry(2, "b"), entry(3, "a"),
-		call(history.Acquire, "b", 10, history.Answer{Token: 2, Index: 2}),
-		call(history.Acquire, "a", 20, history.Answer{Token: 1, Index: 3, Replayed: true}),
+		call(history.Acquire, "b", 10, history.Answer{Token: 2, Generation: 2, Index: 2}),
+		call(history.Acquire, "a", 20, history.Answer{Token: 1, Generation: 1, Index: 3, Replayed: true}),
 	}
 	unknown := call(history.Acquire, "a", 10, history.Answer{})
 	unknown.Outcome, unknown.Code = history.Unknown, history.ConnectionEnded

@@ -123,10 +123,9 @@ func (r *run) wrongGrant(o *history.Operation, s *step, own bool) string {
 	return cmp.Or(wrongGeneration(o, l.Grant), wrongRemaining(o, l.Grant))
 }
 
-// wrongGeneration compares the generation in a response with the grant g. Only the response for an
-// exclusive grant may omit the generation, which then equals the token.
+// wrongGeneration compares the generation in a response with the grant g.
 func wrongGeneration(o *history.Operation, g *lease.Grant) string {
-	if got, want := cmp.Or(o.Answer.Generation, g.Token), cmp.Or(g.Generation, g.Token); got != want && o.Kind != history.RenewMany {
+	if want := cmp.Or(g.Generation, g.Token); o.Answer.Generation != want && o.Kind != history.RenewMany {
 		return fmt.Sprintf("%s was told generation %d for token %d, but the log has generation %d", o.Client, o.Answer.Generation, g.Token, want)
 	}
 	return ""

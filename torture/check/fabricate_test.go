@@ -45,14 +45,14 @@ func (s *story) op(from, to time.Duration, o history.Operation) {
 func acquire(name, holder string, token, index uint64) history.Operation {
 	return history.Operation{
 		Kind: history.Acquire, Name: name, Holder: holder, RequestID: fmt.Sprintf("r%d", token), TTL: time.Second,
-		Answer: history.Answer{Token: token, Holder: holder, Index: index},
+		Answer: history.Answer{Token: token, Generation: token, Holder: holder, Index: index},
 	}
 }
 
 func renew(name, holder string, token, index uint64) history.Operation {
 	return history.Operation{
 		Kind: history.Renew, Name: name, Holder: holder, Token: token,
-		Answer: history.Answer{Token: token, Index: index},
+		Answer: history.Answer{Token: token, Generation: token, Index: index},
 	}
 }
 

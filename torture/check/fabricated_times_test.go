@@ -211,7 +211,7 @@ var fabricatedTimes = []fabrication{
 			s.op(0, 10*ms, first)
 			second, _ := s.logAcquire("a", "y", 9*time.Second)
 			second.Answer.Index = s.entry(lease.Expire{Name: "a", Token: at, Renewal: at, Term: 1})
-			second.Answer.Token = second.Answer.Index
+			second.Answer.Token, second.Answer.Generation = second.Answer.Index, second.Answer.Index
 			if known := 3500 * ms; broken {
 				s.op(20*ms, 4*time.Second, second)
 			} else {
@@ -252,7 +252,7 @@ var fabricatedTimes = []fabrication{
 			first, second := acquire("a", "x", 5, 0), acquire("a", "x", 9, 0)
 			first.RequestID, second.RequestID = "r", "r"
 			if !broken {
-				second.Answer.Token, second.Answer.Replayed = 5, true
+				second.Answer.Token, second.Answer.Generation, second.Answer.Replayed = 5, 5, true
 			}
 			s.op(0, 10*ms, first)
 			s.op(1100*ms, 1110*ms, second)

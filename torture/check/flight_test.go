@@ -1,6 +1,7 @@
 package check_test
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -76,9 +77,15 @@ func (f *flight) endWait(r lease.Result) {
 		o.Outcome, o.Code = history.Refused, "wait_timeout"
 	} else {
 		o.Answer.Token, o.Answer.Holder = r.Lease.Grant.Token, r.Lease.Grant.Holder
-		addSlot(&o.Answer, r.Lease)
+		addGrant(&o.Answer, r.Lease)
 	}
 	f.answer(o)
+}
+
+// addGrant is like addSlot, for an acquire or a renewal, whose response always has a generation.
+func addGrant(a *history.Answer, l *lease.Lease) {
+	addSlot(a, l)
+	a.Generation = cmp.Or(a.Generation, a.Token)
 }
 
 // addSlot adds what a response says about the slots of l.
@@ -149,14 +156,14 @@ func (f *flight) serve() {
 	case o.Kind == history.Acquire:
 		o.Answer.Token, o.Answer.Holder, o.Answer.Replayed = r.Lease.Grant.Token, r.Lease.Grant.Holder, r.Replayed
 		o.Answer.RemainingMillis = new(int64(1))
-		addSlot(&o.Answer, r.Lease)
+		addGrant(&o.Answer, r.Lease)
 	case r.Ended != nil:
 		o.Answer.Already, o.Answer.EndedIndex = r.Already, r.Ended.Index
 	case o.Kind == history.Write:
 		o.Answer.HighestToken = r.Register.HighestToken
 	default:
 		o.Answer.Token = o.Token
-		addSlot(&o.Answer, r.Lease)
+		addGrant(&o.Answer, r.Lease)
 	}
 	f.answer(o)
 }

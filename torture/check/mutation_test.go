@@ -25,6 +25,11 @@ var mutations = []struct {
 		nil,
 	},
 	{
+		"omit a generation", onOp(isFreshGrant, func(_ *history.History, o *history.Operation) { o.Answer.Generation = 0 }),
+		[]string{"P14"},
+		nil,
+	},
+	{
 		"duplicate a grant", onOp(isFreshGrant, func(h *history.History, o *history.Operation) {
 			twin := *o
 			twin.Holder, twin.Client = "intruder", "intruder"

@@ -248,6 +248,7 @@ func (r *realClient) send(ctx context.Context, n *cluster.Node, id string, o *hi
 		o.Answer.Replayed, o.Answer.Already = res.Replayed, res.Already
 		if g := res.Lease; g.State() == lease.Held && (o.Kind == history.Acquire || o.Kind == history.Renew) {
 			o.Answer.Token, o.Answer.Holder, o.Answer.RemainingMillis = g.Grant.Token, g.Grant.Holder, new(out.Remaining.Milliseconds())
+			o.Answer.Generation = g.Grant.Token
 		}
 	}
 	return err

@@ -40,7 +40,7 @@ function parseGrant(body: unknown, name: string, holder: string): Grant | undefi
   const [token, ttlMs, index] = [count(grant.token), count(grant.ttl_ms), count(grant.index)];
   if (grant.name !== name || grant.holder !== holder || !token || !ttlMs) return undefined;
   const [remainingMs, replayed] = [count(grant.remaining_ms), grant.replayed === true];
-  const generation = count(grant.generation) || token;
+  const generation = count(grant.generation);
   return { name, holder, token, ttlMs, index, remainingMs, replayed, generation };
 }
 

@@ -309,7 +309,7 @@ class Acquisition:
         if not life == response.life == self._cluster.link.identity.life:
             grant.end(RESTORED)
         claim.apply(grant)
-        grant.request_id, grant.generation = self._id, field(granted, "generation", grant.token)
+        grant.request_id, grant.generation = self._id, field(granted, "generation", 0)
         self._session.keep(grant)
         return grant
 
