@@ -69,8 +69,7 @@ func (f flagList) allowsLab() bool {
 const fastFailover = "fast-failover"
 
 // settings says how a node is started. The file NODE.flags holds the values, each followed by a zero
-// byte. The last two values are optional. Stopping the cluster deletes the file, so that the next start
-// begins with the defaults.
+// byte. Stopping the cluster deletes the file, so that the next start begins with the defaults.
 type settings struct {
 	workDir      string // for relative paths in the flags
 	binary       string
@@ -83,10 +82,9 @@ type settings struct {
 func (d *directory) loadSettings(node string) (settings, bool) {
 	content, _ := d.read(node + ".flags")
 	v := strings.Split(string(content), "\x00")
-	if len(v) < 5 {
+	if len(v) < 7 {
 		return settings{}, false
 	}
-	v = append(v, "")
 	return settings{workDir: v[0], binary: v[1], fastFailover: v[2] == "true", flags: strings.Fields(v[3]), command: v[4], checksum: v[5]}, true
 }
 

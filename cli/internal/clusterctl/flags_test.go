@@ -33,9 +33,8 @@ func TestServeFlags_AddsOnlyTheLabFlagsThatAreSafe(t *testing.T) {
 	}
 }
 
-// This file lacks the two optional values.
 func TestSettings_KeepTheFormatOfTheirFile(t *testing.T) {
-	const file = "/home/a b\x00/bin/leasehold\x00true\x00--max-waiters 7\x00"
+	const file = "/home/a b\x00/bin/leasehold\x00true\x00--max-waiters 7\x00make cluster\x001f2e\x00"
 	d := directory{dir: t.TempDir()}
 	if err := d.write("n1.flags", file); err != nil {
 		t.Fatal(err)
@@ -44,8 +43,8 @@ func TestSettings_KeepTheFormatOfTheirFile(t *testing.T) {
 	if !ok || s.workDir != "/home/a b" || s.binary != "/bin/leasehold" || !s.fastFailover || s.flags.value("max-waiters") != "7" {
 		t.Fatalf("loadSettings returned %+v, %v, want the settings in %q", s, ok, file)
 	}
-	if err := d.saveSettings("n2", s); err != nil || !strings.HasPrefix(d.text("n2.flags"), file) {
-		t.Errorf("saveSettings wrote %q (error %v), want the prefix %q", d.text("n2.flags"), err, file)
+	if err := d.saveSettings("n2", s); err != nil || d.text("n2.flags") != file {
+		t.Errorf("saveSettings wrote %q (error %v), want %q", d.text("n2.flags"), err, file)
 	}
 }
 

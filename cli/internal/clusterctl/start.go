@@ -267,7 +267,7 @@ func (c *cluster) launch(node string, procs processSet, split partition) error {
 	}
 	args := localcluster.ServeArgs(localcluster.Member{ID: node, Address: c.address(node)}, c.path(node), members)
 	if given := s.flags.value("cluster"); given != "" {
-		args[len(args)-1] = given // serve would add the user's list to this one
+		args[slices.Index(args, "--cluster")+1] = given // serve would add the user's list to this one
 	}
 	cmd := c.detached(c.binary, append(args, flags...)...)
 	cmd.Dir = s.workDir
