@@ -135,8 +135,8 @@ func (site files) addPage(repository string) error {
 
 // readPuzzles returns the Raft puzzles in the form that site/puzzles.mjs describes.
 func readPuzzles() (puzzles []map[string]string, _ error) {
-	for i, p := range raftpuzzles.Puzzles {
-		file := fmt.Sprintf("%d-%s.txt", i+1, p.Name)
+	for _, p := range raftpuzzles.Puzzles {
+		file := raftpuzzles.FileName(p.Name)
 		empty, err := os.ReadFile(filepath.Join(puzzlesDir, file))
 		if err != nil {
 			return nil, err

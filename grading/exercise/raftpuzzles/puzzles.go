@@ -113,12 +113,17 @@ func stages() (all []exercise.Stage) {
 	return all
 }
 
+// FileName returns the original name of a puzzle's file.
+func FileName(puzzleName string) string {
+	number := 1 + slices.IndexFunc(Puzzles, func(p Puzzle) bool { return p.Name == puzzleName })
+	return fmt.Sprintf("%d-%s.txt", number, puzzleName)
+}
+
 // findFile returns the name of a puzzle's file, to which a browser or a course's website may have added
 // something. Of several such files, it can choose only the file with the original name, and it returns an
 // error even then.
 func findFile(dir, puzzleName string) (string, error) {
-	number := 1 + slices.IndexFunc(Puzzles, func(p Puzzle) bool { return p.Name == puzzleName })
-	original := fmt.Sprintf("%d-%s.txt", number, puzzleName)
+	original := FileName(puzzleName)
 	entries, _ := os.ReadDir(dir) // an unreadable directory has no files
 	var found []string
 	for _, entry := range entries {
