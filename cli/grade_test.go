@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"leasehold/grading/exercise/raftpuzzles"
 	"leasehold/grading/grade"
 )
 
@@ -204,8 +205,8 @@ func TestGrade_NamesAnAnswerThatIsNotUTF8(t *testing.T) {
 		"1-two-leaders.txt": "# Answer: die gr\xf6\xdfere Gruppe",
 		"2-unknown.txt":     "# Gr\xfc\xdfe\n# Answer: 多数派 \ufffd",
 	})
-	for flag, code := range map[string]int{"--exercise=5": 1, "--run": 0} { // scripts rely on the exit code of --run
-		rows, stderr := gradeAsCSV(t, code, flag, dir)
+	for _, flag := range []string{"--exercise=5", "--run"} {
+		rows, stderr := gradeAsCSV(t, 1, flag, dir)
 		for _, problems := range []string{rows[0][problemsColumn], stderr} {
 			if !strings.Contains(problems, "two-leaders: the answer is not encoded in UTF-8") || strings.Count(problems, "UTF-8") != 1 {
 				t.Errorf("%s reported %q, want the encoding of the first answer only", flag, problems)
@@ -243,7 +244,20 @@ func TestGrade_ShowsEachAnswerAsText(t *testing.T) {
 			t.Errorf("%s must print the whole answer, without control characters or rows of its own:\n%.900s", format, text)
 		}
 	}
-	gradeAsCSV(t, 0, "--run", dir) // scripts rely on this exit code
+}
+
+func TestGrade_RunReportsAMissingAnswerOnlyIfTheStudentHasBegun(t *testing.T) {
+	const empty, missing = "# Your answer to the puzzle's question:\n#\n", "unknown: the answer is missing"
+	files := map[string]string{}
+	for _, p := range raftpuzzles.Puzzles {
+		files[raftpuzzles.FileName(p.Name)] = empty
+	}
+	gradeAsCSV(t, 0, "--run", results(t, "alice", files))
+
+	files["1-two-leaders.txt"] += "# A majority.\n"
+	if rows, _ := gradeAsCSV(t, 1, "--run", results(t, "bob", files)); !strings.Contains(rows[0][problemsColumn], missing) {
+		t.Errorf("the problems %q lack %q", rows[0][problemsColumn], missing)
+	}
 }
 
 func TestGrade_OneExerciseIgnoresTheRestAndChecksTheClaim(t *testing.T) {

@@ -20,8 +20,6 @@ type Answer struct {
 	Text string `json:"answer"`
 	// Problem says what is wrong with the stage's file.
 	Problem string `json:"problem,omitempty"`
-	// IsGarbled reports whether the answer is not UTF-8. Problem then says so.
-	IsGarbled bool `json:"-"`
 }
 
 // The stages of all reviews share the machine. A stage is waiting for a slot, running beside other stages
@@ -85,7 +83,7 @@ func (e Exercise) answer(dir, stage string, r Result) Answer {
 	if err != nil {
 		a.Problem = err.Error()
 	}
-	if a.IsGarbled = !utf8.ValidString(text); a.IsGarbled {
+	if !utf8.ValidString(text) {
 		a.Problem = strings.TrimSuffix("the answer is not encoded in UTF-8, so read it in the student's file; "+a.Problem, "; ")
 	}
 	a.Text = strings.TrimSpace(strings.Map(func(r rune) rune {

@@ -126,10 +126,9 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 		if points := s.Exercises[i].Points; points < claimed && len(s.Exercises[i].doubts) == 0 {
 			s.problem(fmt.Errorf("%s: the submitted result claims %d points, but the code earns %d", e.Name, claimed, points))
 		}
-		if g.Only != "" { // scripts that grade a whole course rely on its exit code
-			s.reportAnswers(s.Exercises[i].Answers)
-		} else {
-			s.warnOfGarbledAnswers(s.Exercises[i].Answers)
+		// Every submission includes the empty puzzles, even in a course that does not assign them.
+		if answers := s.Exercises[i].Answers; g.Only != "" || slices.ContainsFunc(answers, showsWork) {
+			s.reportAnswers(answers)
 		}
 	}
 }
@@ -149,10 +148,6 @@ func (s *Student) reportAnswers(answers []exercise.Answer) {
 	}
 }
 
-func (s *Student) warnOfGarbledAnswers(answers []exercise.Answer) {
-	for _, a := range answers {
-		if a.IsGarbled {
-			s.Warnings = append(s.Warnings, a.Stage+": "+a.Problem)
-		}
-	}
+func showsWork(a exercise.Answer) bool {
+	return a.Verdict == exercise.Passed || a.Text != "" || a.Problem != ""
 }

@@ -28,8 +28,6 @@ type Student struct {
 	Total int `json:"total"`
 	// Problems lists the parts of the submission that could not be graded.
 	Problems []string `json:"problems,omitempty"`
-	// Warnings lists the problems that do not change the exit code.
-	Warnings []string `json:"-"`
 	// Copies lists the files and directories that were ignored because they are copies of others.
 	Copies []string `json:"-"`
 }
