@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -40,23 +41,30 @@ func runCommand(instance js.Value) int {
 	return cli.Run(ctx, args, stream{command, 1}, stream{command, 2}, os.Getenv)
 }
 
-// reporter shows the page each request that can change the cluster. The page therefore knows what a command does
-// without parsing its arguments.
+// reporter shows the page each request that can change the cluster, and its outcome. The page therefore knows what
+// a command does without parsing its arguments or its output.
 type reporter struct {
 	next    http.RoundTripper
 	command js.Value
 }
 
 func (r reporter) RoundTrip(req *http.Request) (*http.Response, error) {
-	if req.Method != http.MethodGet {
-		var body []byte
-		if req.GetBody != nil {
-			reader, _ := req.GetBody() // the body is in memory, so neither call fails
-			body, _ = io.ReadAll(reader)
-		}
-		r.command.Call("send", req.URL.Path, string(body))
+	if req.Method == http.MethodGet {
+		return r.next.RoundTrip(req)
 	}
-	return r.next.RoundTrip(req)
+	var body []byte
+	if req.GetBody != nil {
+		reader, _ := req.GetBody() // the body is in memory, so neither call fails
+		body, _ = io.ReadAll(reader)
+	}
+	r.command.Call("send", req.URL.Path, string(body))
+	resp, err := r.next.RoundTrip(req)
+	if err == nil {
+		r.command.Call("receive", resp.StatusCode)
+	} else if !errors.Is(err, syscall.ECONNREFUSED) {
+		r.command.Call("receive", 0)
+	}
+	return resp, err
 }
 
 // signaled adds the name of a signal. In a browser, package syscall has no names, and its SIGTERM is 6.

@@ -19,6 +19,7 @@ import { setStopped } from './clock.mjs';
  * @typedef {object} Observer
  * @property {(fd: number, text: string) => void} write
  * @property {(path: string, body: string) => void} send Called before each request other than a GET.
+ * @property {(status: number) => void} receive Called after such a request, unless its node was down. The status 0 means no response.
  */
 
 /** @type {Map<string, Node>} The nodes have the addresses of a local cluster, but only inside the machine. */
@@ -45,6 +46,8 @@ const reports = {
   wrote: (pid, fd, text) => commands.get(pid)?.write(fd, text),
   /** @type {(pid: number, path: string, body: string) => void} */
   sent: (pid, path, body) => commands.get(pid)?.send(path, body),
+  /** @type {(pid: number, status: number) => void} */
+  responded: (pid, status) => commands.get(pid)?.receive(status),
   /** @type {(pid: number, code: number) => void} */
   ended(pid, code) {
     commands.get(pid)?.end(code);

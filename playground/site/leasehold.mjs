@@ -49,21 +49,21 @@ function isReplayable(path, body) {
  */
 export async function leasehold({ transcript }, args, { pid, print, printError, signal }) {
   checkServers(args);
-  let [isListed, hasPrinted, isUncertain] = [false, false, false];
+  let isListed = false;
+  const statuses = new Set();
 
-  /** A fault command prints a line for each node that has applied it, even if another node has failed. */
+  /** A fault command has an effect if one node has applied it, even if another node has refused it. */
   const outcomeOf = (/** @type {number} */ code) => {
-    if (isUncertain || code > exitBySignal) return outcomes.unknown;
-    return hasPrinted ? outcomes.done : outcomes.refused;
+    if (statuses.has(0) || code > exitBySignal) return outcomes.unknown;
+    return statuses.has(200) ? outcomes.done : outcomes.refused;
   };
 
   const exit = startCommand(pid, args, {
     write(fd, text) {
-      hasPrinted ||= fd === 1;
       if (fd === 1) return print(text);
-      isUncertain ||= /outcome_unknown|the outcome is unknown/.test(text); // the code, or client.ErrUnknown
       printError(text.replace('not implemented on js', 'the playground has no files and no standard input'));
     },
+    receive: (status) => statuses.add(status),
     send(path, body) {
       if (isListed) return;
       isListed = true;
