@@ -13,9 +13,10 @@ $(shell find scripts docs/clients httpapi -name '*.sh' ! -perm -100 -exec grep -
 # programs that the tests build all share the compiled packages.
 export GOFLAGS := $(strip $(filter-out -trimpath,$(shell GOTOOLCHAIN=local go env GOFLAGS 2>/dev/null)) -trimpath)
 
-# scripts/lint.sh reads these three variables.
+# scripts/lint.sh reads these four variables.
 export GOFUMPT := go run mvdan.cc/gofumpt@v0.12.0
 export STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+export ACTIONLINT := go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 export TYPED_PYTHON := scripts/memory.py
 
 # RACE is the flag for the race detector, which makes the tests several times slower. It is empty for
@@ -39,6 +40,11 @@ TARGETS = help build dist playground dist/playground cluster stop status wipe de
 	clients solutions apidiff kube-elector sim swarm mutants torture fuzz
 .PHONY: $(TARGETS)
 
+# Go's cache does not know what a child process reads, and many tests build the program in one. So only
+# `make test` uses cached results. A quick test must itself open the files that it leaves to a child, or
+# their directory.
+$(filter-out test,$(TARGETS)): export GOFLAGS += -count=1
+
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-13s %s\n", $$1, $$2 }' Makefile
 
@@ -53,8 +59,10 @@ dist: ## build archives, images and .deb files in dist/ (minutes)
 cluster: build ## start a local cluster (NODES=3 or 5; SLOW=1 or 0)
 	scripts/cluster.sh $(strip start $(NODES) $(if $(SLOW),$(if $(filter 0 no off false,$(SLOW)),--no-slow,--slow)))
 
+# Make passes a SIGTERM only to its own child, so neither `go run` nor a shell may start the web server.
 playground: ## build dist/playground, and serve it on loopback (PORT=8200)
-	@go run ./playground -port '$(PORT)' -repository '$(REPOSITORY)'
+	@go build -buildvcs=false -o bin/playground ./playground
+	@exec bin/playground -port '$(PORT)' -repository '$(REPOSITORY)'
 
 dist/playground:
 	@go run ./playground -repository '$(REPOSITORY)'
@@ -164,14 +172,14 @@ timed-check-shortened: export WITHOUT_WAITING = 1
 # that short mode hardly exercises.
 check-shortened:
 	scripts/tests.sh shortened | grep -Ev '^Test(Mutants_AreCaught|Search|Sim) ' $(if $(WITHOUT_WAITING),| grep -v $(WAITING_TESTS)) | scripts/tests.sh only -timeout 20m
-	$(if $(RACE),go test $(RACE) -timeout 20m ./cluster ./httpapi -run '^Test(Lives|Overload|CatchUp)_|NoticesDisconnect')
+	$(if $(RACE),scripts/tests.sh nonempty go test $(RACE) -timeout 20m ./cluster ./httpapi -run '^Test(Lives|Overload|CatchUp)_|NoticesDisconnect')
 
 # The search and the simulation are seeded here, so that a failure can be repeated exactly.
 check-seeded:
-	go run ./internal/replay/gotest ./torture/internal/swarm ./torture/sim -run '^Test(Search|Sim)$$' -timeout 20m
+	scripts/tests.sh nonempty go run ./internal/replay/gotest ./torture/internal/swarm ./torture/sim -run '^Test(Search|Sim)$$' -timeout 20m
 
 check-mutants:
-	go test -timeout 20m ./torture/mutants -run AreCaught
+	scripts/tests.sh nonempty go test -timeout 20m ./torture/mutants -run AreCaught
 
 # For the browser tests, -v shows which of them were skipped.
 check-others:
@@ -180,10 +188,10 @@ check-others:
 	go test -timeout 20m ./httpapi -tls
 	go -C bench/peers test .
 	scripts/web.sh test
-	go -C web/browser test -count=1 -timeout 30m -v .
+	go -C web/browser test -timeout 30m -v .
 
 check-upgrade:
-	go test -count=1 -run TestUpgrade ./torture -upgrade
+	scripts/tests.sh nonempty go test -run TestUpgrade ./torture -upgrade
 
 check-clients: build
 	scripts/client-python.sh test
@@ -202,7 +210,11 @@ clients: check-clients ## test the Python and TypeScript clients, and run confor
 
 # An instructor may have deleted the solutions.
 solutions: build ## test the exercises with right and wrong solutions (minutes)
-	$(if $(wildcard $(SOLUTIONS)),go -C $(SOLUTIONS) test -count=1 -parallel 3 -timeout 2h . $(ARGS))
+ifeq ($(wildcard $(SOLUTIONS)),)
+	@echo 'NOT CHECKED: the exercises, because $(SOLUTIONS) is missing.' && [ -z "$$CI" ]
+else
+	go -C $(SOLUTIONS) test -parallel 3 -timeout 2h . $(ARGS)
+endif
 
 apidiff: ## check the public Go packages against the last release
 	scripts/apidiff.sh
@@ -212,15 +224,15 @@ kube-elector: ## compile examples/kube-elector (minutes the first time)
 
 sim: SEEDS ?= 100
 sim: ## simulate clusters under faults (SEEDS=100, slow)
-	@scripts/sim.sh $(SEEDS)
+	@scripts/tests.sh nonempty scripts/sim.sh $(SEEDS)
 
 swarm: SEEDS ?= 2000
 swarm: ## search for safety and liveness bugs in Raft (SEEDS=2000)
-	go run ./internal/replay/gotest ./torture/internal/swarm -run 'TestSearch$$' -v -timeout 0 -seeds $(SEEDS) -workers 2 -keep-going $(ARGS)
+	scripts/tests.sh nonempty go run ./internal/replay/gotest ./torture/internal/swarm -run 'TestSearch$$' -v -timeout 0 -seeds $(SEEDS) -workers 2 -keep-going $(ARGS)
 
 mutants: ## check that the tests catch deliberate bugs (30 minutes)
 	@echo 'Building and simulating each mutant in turn. This takes about 30 minutes.'
-	bash -o pipefail -c "go test ./torture/mutants -run AreCaught -hunt all -timeout 2h -v | grep --line-buffered -v '^=== RUN'"
+	bash -o pipefail -c "scripts/tests.sh nonempty go test ./torture/mutants -run AreCaught -hunt all -timeout 2h -v | grep --line-buffered -v '^=== RUN'"
 
 torture: build ## run every fault set on 3 and 5 real nodes (27 minutes)
 	scripts/torture.sh

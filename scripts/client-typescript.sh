@@ -7,6 +7,7 @@
 #   scripts/client-typescript.sh install DIR    install the npm archive in DIR/typescript, and write
 #                                               the conformance driver DIR/drivers/typescript
 set -euo pipefail
+shopt -s failglob # node succeeds if a pattern matches no test file
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
 if [[ ! ("$#:${1:-}" =~ ^(1:lint|1:test|2:readme|2:install)$) ]]; then
@@ -58,7 +59,7 @@ test | readme)
     export LEASEHOLD_README
     trap 'rm -f -- "$LEASEHOLD_README"' EXIT
     git show "$2:./README.md" >"$LEASEHOLD_README"
-    tests=(--test-name-pattern README build/test/package.test.js)
+    tests=(build/test/package.test.js)
   fi
   LEASEHOLD_BIN=$LEASEHOLD_BIN node --test --test-reporter spec "${tests[@]}"
   ;;

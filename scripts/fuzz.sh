@@ -13,8 +13,12 @@ while IFS=: read -r file line; do
   [[ $only == "  " || $only == *" $name "* ]] && targets+=("$(dirname "$file") $name")
 done < <(grep -r --include='*_test.go' '^func Fuzz' . | sort)
 
+for name in $only; do
+  [[ "${targets[*]-} " == *" $name "* ]] || { echo "fuzz.sh: there is no fuzz target $name" >&2 && exit 1; }
+done
+((${#targets[@]})) || { echo 'fuzz.sh: there are no fuzz targets' >&2 && exit 1; }
 echo "${#targets[@]} fuzz targets, $each each"
-for target in ${targets[@]+"${targets[@]}"}; do
+for target in "${targets[@]}"; do
   read -r package name <<<"$target"
   echo "$package $name"
   go test "$package" -run '^$' -fuzz "^$name\$" -fuzztime "$each"

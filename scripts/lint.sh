@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Runs every linter, even after one has failed. Start it with `make lint`, because the Makefile sets
-# the variables below. Linters that cannot be built with Go are skipped if they are not installed.
+# the variables below. Linters that cannot be built with Go are skipped if they are not installed, except in CI.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 
 read -ra gofumpt <<<"${GOFUMPT:?run this script with make lint}"
 read -ra staticcheck <<<"${STATICCHECK:?run this script with make lint}"
+read -ra actionlint <<<"${ACTIONLINT:?run this script with make lint}"
 read -ra python <<<"${TYPED_PYTHON:?run this script with make lint}"
 
 # check TITLE DIRECTORY COMMAND...
@@ -62,13 +63,10 @@ if command -v shellcheck >/dev/null; then
   check shellcheck . shellcheck -x scripts/*.sh scripts/labs/*.sh docs/clients/*.sh .ci/run
 else
   echo 'lint: shellcheck is not installed, so the shell scripts are not checked'
+  [[ ! ${CI:-} ]] || failed=1
 fi
 
-if command -v actionlint >/dev/null; then
-  check actionlint . actionlint .github/workflows/*.yml
-else
-  echo 'lint: actionlint is not installed, so the GitHub Actions workflows are not checked'
-fi
+check actionlint . "${actionlint[@]}" .github/workflows/*.yml
 
 interpreter=${PYTHON:-python3}
 if "$interpreter" -c 'import mypy, ruff' 2>/dev/null; then
@@ -81,6 +79,7 @@ if "$interpreter" -c 'import mypy, ruff' 2>/dev/null; then
   done
 else
   echo 'lint: ruff or mypy is not installed, so the Python code is not checked'
+  [[ ! ${CI:-} ]] || failed=1
 fi
 
 check 'tsc and eslint' . scripts/web.sh lint

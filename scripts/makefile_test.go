@@ -33,6 +33,57 @@ func TestTestSelection_RunsOnlyTheSelectedTests(t *testing.T) {
 	r.run(t, "scripts/tests.sh", "except", "./a", "-v").expect(t, 0, "PASS: TestQuick")
 	r.run(t, "scripts/tests.sh", "except", "./b").expect(t, 1, "FAIL: TestSlowNot")
 	r.run(t, "scripts/tests.sh", "repeat", "2", "./a", "./b").expect(t, 1, "-count 2 ./a -run '^(TestSlowNot)$'", "ok  \tm/b")
+	r.run(t, "scripts/tests.sh", "nonempty", "go", "test", "./b", "-run", "Quick").expect(t, 0, "ok  \tm/b")
+	r.run(t, "scripts/tests.sh", "nonempty", "go", "test", "./a", "-run", "SlowNot").expect(t, 1, "FAIL: TestSlowNot")
+	r.run(t, "scripts/tests.sh", "nonempty", "go", "test", "./a", "./b", "-run", "Quick").expect(t, 1, "no tests to run")
+}
+
+func TestFuzz_FailsUnlessEveryTargetExists(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, "scripts/fuzz.sh")
+	r.run(t, "scripts/fuzz.sh", "1x").expect(t, 1, "there are no fuzz targets")
+	r.write(t, "a/a_test.go", "package a\n\nfunc FuzzParse(f *testing.F) {}\n")
+	r.run(t, "scripts/fuzz.sh", "1x", "FuzzParse", "FuzzPars").expect(t, 1, "there is no fuzz target FuzzPars\n")
+}
+
+func TestMake_TakesOnlyTheQuickTestsFromTheCache(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, "Makefile", "scripts/tests.sh")
+	r.env = append(r.env, "GOFLAGS=-buildvcs=false") // without the -count=1 of a calling make
+	r.write(t, "go.mod", "module m\n\ngo 1.27\n")
+	r.write(t, "slow/p.go", "package p\n")
+	r.write(t, "p/p_test.go", "package p\n\nimport \"testing\"\n\nfunc TestPasses(t *testing.T) {}\n")
+	for target, want := range map[string]bool{"test": true, "test-packages": false, "test-processes": false} {
+		args := []string{target, "NOT_QUICK=./slow", "WAITING=./slow"}
+		if target == "test-processes" {
+			args = []string{target, "WAITING=./p"}
+		}
+		r.run(t, "make", args...).expect(t, 0)
+		if again := r.run(t, "make", args...); strings.Contains(again.text, "(cached)") != want {
+			t.Errorf("the second make %s printed the following, want a cached result: %t\n%s", target, want, again.text)
+		}
+	}
+}
+
+func TestMakePlayground_StopsItsServerWhenItIsTerminated(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, "Makefile")
+	r.write(t, "go.mod", "module m\n\ngo 1.27\n")
+	r.write(t, "playground/main.go", `package main
+
+import ("fmt"; "time")
+
+func main() {
+	fmt.Println("serving")
+	time.Sleep(time.Minute)
+	fmt.Println("survived")
+}`)
+	// The pipe ends when make and the server have both exited.
+	const script = `sh -c 'echo $$; exec make -s playground' | { read -r pid; read -r line; echo "$line"; kill "$pid"; cat; }`
+	stopped := r.run(t, "bash", "-c", script)
+	if stopped.expect(t, 0, "serving"); strings.Contains(stopped.text, "survived") {
+		t.Errorf("the server kept running after make was terminated:\n%s", stopped.text)
+	}
 }
 
 func TestMakeTest_PrintsOneLinePerPackageAndTheResult(t *testing.T) {

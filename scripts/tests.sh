@@ -5,6 +5,7 @@
 #   scripts/tests.sh shortened                        list the tests that -short shortens or skips
 #   scripts/tests.sh only [FLAG...]                   run the tests listed on standard input
 #   scripts/tests.sh repeat COUNT [PACKAGE...]        repeat the tests that use virtual time
+#   scripts/tests.sh nonempty COMMAND...              run a `go test`, and fail if -run selects no test of a package
 #
 # A list has one line for each test, with its name and its file.
 set -euo pipefail
@@ -63,8 +64,19 @@ repeat)
   done
   exit "$failed"
   ;;
+nonempty)
+  # Go only warns about an empty selection, so renaming a test would turn its check off.
+  "${@:2}" | {
+    empty=0
+    while IFS= read -r line; do
+      printf '%s\n' "$line"
+      [[ $line != *'no tests to run'* ]] || empty=1
+    done
+    exit "$empty"
+  }
+  ;;
 *)
-  echo "usage: scripts/tests.sh except 'PACKAGE...' [FLAG...] | shortened | only [FLAG...] | repeat COUNT [PACKAGE...]" >&2
+  echo "usage: scripts/tests.sh except 'PACKAGE...' [FLAG...] | shortened | only [FLAG...] | repeat COUNT [PACKAGE...] | nonempty COMMAND..." >&2
   exit 2
   ;;
 esac

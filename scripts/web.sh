@@ -6,6 +6,7 @@
 #   scripts/web.sh lint       check the JSDoc types with tsc, and run eslint, which forbids innerHTML
 #   scripts/web.sh test       run the unit tests in web/test and playground/test
 set -euo pipefail
+shopt -s failglob # node succeeds if a pattern matches no test file
 cd "$(dirname "${BASH_SOURCE[0]}")/../web"
 
 if [[ ! ${1:-} =~ ^(install|lint|test)$ || $# != 1 ]]; then

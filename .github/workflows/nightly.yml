@@ -42,7 +42,7 @@ jobs:
       - run: make swarm SEEDS=4000 ARGS="-seed $SEED"
       # A seed takes 75 s of processor time, and the seeds run one after another: about 50 minutes.
       - if: ${{ !cancelled() }}
-        run: go run ./internal/replay/gotest ./torture/sim -run 'TestSim$' -v -timeout 0 -seed "$SEED" -seeds 40
+        run: scripts/tests.sh nonempty go run ./internal/replay/gotest ./torture/sim -run 'TestSim$' -v -timeout 0 -seed "$SEED" -seeds 40
 
   repeat:
     runs-on: ubuntu-24.04
@@ -70,7 +70,7 @@ jobs:
       # GitHub sets the variable CI, so these tests also fail if Go does not fit the seeded runtime.
       - name: Check that replay is exact
         if: ${{ !cancelled() }}
-        run: go test -trimpath -count=1 -timeout 30m ./torture/internal/swarm ./torture/sim -run '^TestSeededRuns_'
+        run: scripts/tests.sh nonempty go test -trimpath -count=1 -timeout 30m ./torture/internal/swarm ./torture/sim -run '^TestSeededRuns_'
       - name: Test the Python and TypeScript clients
         if: ${{ !cancelled() }}
         run: |

@@ -1,6 +1,7 @@
 package metrics_test
 
 import (
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -24,6 +25,11 @@ func TestPromtool(t *testing.T) {
 	if said := check(everyMetric(t), "check", "metrics"); said != "" {
 		t.Error(said)
 	}
-	check("", "check", "rules", "../../deploy/alerts.yml")
-	check("", "test", "rules", "testdata/alerts_test.yml")
+	for verb, file := range map[string]string{"check": "../../deploy/alerts.yml", "test": "testdata/alerts_test.yml"} {
+		// This call tells Go's test cache that the result depends on the file.
+		if _, err := os.Stat(file); err != nil {
+			t.Fatal(err)
+		}
+		check("", verb, "rules", file)
+	}
 }

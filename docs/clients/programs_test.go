@@ -45,6 +45,10 @@ func startInteractive(t *testing.T, env []string, name string, args ...string) *
 	if runtime.GOOS != "linux" && strings.Contains(strings.Join(args, " "), "lease.sh") {
 		t.Skip("SKIPPED: docs/clients/lease.sh is not tested, because it needs the /proc of Linux")
 	}
+	// Reading the directory of the clients tells Go's test cache that the result depends on them.
+	if _, err := os.ReadDir("."); err != nil {
+		t.Fatal(err)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	t.Cleanup(cancel)
 	c := &interactive{Cmd: exec.CommandContext(ctx, name, args...), lines: make(chan string, 100)}
