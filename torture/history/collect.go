@@ -2,9 +2,7 @@ package history
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -69,45 +67,6 @@ func (c *Collector) Collect(ctx context.Context) error {
 			return nil
 		}
 	}
-}
-
-// OverHTTP returns a [Fetch] for the node at a base URL such as http://127.0.0.1:8001.
-func OverHTTP(client *http.Client, base string) Fetch {
-	return func(ctx context.Context, from uint64, limit int) (Page, error) {
-		var status wire.Status
-		if err := get(ctx, client, base+"/v1/status", &status); err != nil {
-			return Page{}, err
-		}
-		var log wire.Log
-		if err := get(ctx, client, fmt.Sprintf("%s/v1/log?from=%d&limit=%d", base, from, limit), &log); err != nil {
-			return Page{}, err
-		}
-		page := Page{First: log.First, Applied: status.AppliedIndex}
-		for _, e := range log.Entries {
-			entry, err := FromWire(e)
-			if err != nil {
-				return Page{}, err
-			}
-			page.Entries = append(page.Entries, entry)
-		}
-		return page, nil
-	}
-}
-
-func get(ctx context.Context, client *http.Client, url string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return err
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", url, resp.Status)
-	}
-	return json.NewDecoder(resp.Body).Decode(into)
 }
 
 // FromWire converts an entry in the response of GET /v1/log back into a log entry.

@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"reflect"
 	"strings"
 	"sync"
@@ -17,7 +15,6 @@ import (
 	"leasehold/cluster"
 	"leasehold/fsm"
 	"leasehold/httpapi"
-	"leasehold/httpapi/wire"
 	"leasehold/lease"
 	"leasehold/torture/history"
 )
@@ -237,35 +234,6 @@ func TestCollector_Collect(t *testing.T) {
 	collect(11, 5)
 	if h := rec.History(); h.Entries[10].Index != 16 || h.Merge().Gaps[0] != 9 {
 		t.Errorf("collected %+v, want entries up to index 16 and a first gap before index 9", h.Entries)
-	}
-}
-
-// OverHTTP requests the applied index before the log. In the opposite order, an uncommitted entry
-// could be replaced between the two requests and then be mistaken for a committed one.
-func TestOverHTTP_RequestsTheStatusBeforeTheLog(t *testing.T) {
-	var paths []string
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		paths = append(paths, r.URL.String())
-		if r.URL.Path == "/v1/status" {
-			json.NewEncoder(w).Encode(wire.Status{AppliedIndex: 2})
-			return
-		}
-		json.NewEncoder(w).Encode(wire.Log{First: 1, Last: 3, Entries: []wire.LogEntry{
-			{Index: 1, Term: 1, Kind: "configuration"}, {Index: 2, Term: 1, Kind: "noop"}, {Index: 3, Term: 1, Kind: "noop"},
-		}})
-	}))
-	defer server.Close()
-	rec := history.NewRecorder(nil)
-	c := &history.Collector{Node: "n1", Fetch: history.OverHTTP(server.Client(), server.URL), To: rec}
-	if err := c.Collect(t.Context()); err != nil || len(rec.History().Entries) != 2 {
-		t.Errorf("Collect returned %v and recorded %+v, want the 2 applied entries", err, rec.History().Entries)
-	}
-	if want := []string{"/v1/status", "/v1/log?from=1&limit=1000"}; !reflect.DeepEqual(paths, want) {
-		t.Errorf("the requested paths are %q, want %q", paths, want)
-	}
-	server.Close()
-	if err := c.Collect(t.Context()); err == nil {
-		t.Error("Collect succeeded after the server was closed")
 	}
 }
 
