@@ -57,12 +57,12 @@ func (r reporter) RoundTrip(req *http.Request) (*http.Response, error) {
 		reader, _ := req.GetBody() // the body is in memory, so neither call fails
 		body, _ = io.ReadAll(reader)
 	}
-	r.command.Call("send", req.URL.Path, string(body))
+	r.command.Call("notify", "send", req.URL.Path, string(body))
 	resp, err := r.next.RoundTrip(req)
 	if err == nil {
-		r.command.Call("receive", resp.StatusCode)
+		r.command.Call("notify", "receive", resp.StatusCode)
 	} else if !errors.Is(err, syscall.ECONNREFUSED) {
-		r.command.Call("receive", 0)
+		r.command.Call("notify", "receive", 0)
 	}
 	return resp, err
 }
@@ -83,6 +83,6 @@ type stream struct {
 }
 
 func (s stream) Write(b []byte) (int, error) {
-	s.command.Call("write", s.fd, string(b))
+	s.command.Call("notify", "write", s.fd, string(b))
 	return len(b), nil
 }

@@ -42,12 +42,8 @@ let lastNumber = 0;
 const commands = new Map();
 
 const reports = {
-  /** @type {(pid: number, fd: number, text: string) => void} */
-  wrote: (pid, fd, text) => commands.get(pid)?.write(fd, text),
-  /** @type {(pid: number, path: string, body: string) => void} */
-  sent: (pid, path, body) => commands.get(pid)?.send(path, body),
-  /** @type {(pid: number, status: number) => void} */
-  responded: (pid, status) => commands.get(pid)?.receive(status),
+  /** @type {(pid: number, method: keyof Observer, args: unknown[]) => void} */
+  observed: (pid, method, args) => Reflect.get(commands.get(pid) ?? {}, method)?.(...args),
   /** @type {(pid: number, code: number) => void} */
   ended(pid, code) {
     commands.get(pid)?.end(code);

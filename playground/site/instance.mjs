@@ -82,7 +82,7 @@ export class Instance {
   /** Makes the node ask for the changed sockets. The node replaces this function before it first accepts a connection. */
   wake = () => this.#changed.clear();
 
-  /** @type {({args: string[]} & import('./connection.mjs').Observer) | null} Set if this is a command, not a node. */
+  /** @type {{args: string[], notify: (method: keyof import('./connection.mjs').Observer, ...values: unknown[]) => void} | null} Set only for a command. */
   command = null;
 
   /** A command replaces this function when it starts, so that it can clean up. */

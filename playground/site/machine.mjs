@@ -61,12 +61,7 @@ export const orders = {
   /** @type {(pid: number, args: string[], env: Record<string, string>) => void} */
   startCommand(pid, args, env) {
     const instance = new Instance(`command ${pid}`, new Map(), (code) => report('ended', pid, code));
-    instance.command = {
-      args,
-      write: (fd, text) => report('wrote', pid, fd, text),
-      send: (path, body) => report('sent', pid, path, body),
-      receive: (status) => report('responded', pid, status),
-    };
+    instance.command = { args, notify: (method, ...values) => report('observed', pid, method, values) };
     instance.start(program, env).catch((error) => instance.fail(error));
   },
 
