@@ -13,11 +13,8 @@ $(shell find scripts docs/clients httpapi -name '*.sh' ! -perm -100 -exec grep -
 # programs that the tests build all share the compiled packages.
 export GOFLAGS := $(strip $(filter-out -trimpath,$(shell GOTOOLCHAIN=local go env GOFLAGS 2>/dev/null)) -trimpath)
 
-# scripts/lint.sh reads these four variables.
+# scripts/lint.sh checks the format with the same version.
 export GOFUMPT := go run mvdan.cc/gofumpt@v0.12.0
-export STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
-export ACTIONLINT := go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-export TYPED_PYTHON := scripts/memory.py
 
 # RACE is the flag for the race detector, which makes the tests several times slower. It is empty for
 # `make test`. `make check` sets it if cgo and a C compiler are available; `make check RACE=` turns it off.

@@ -6,20 +6,13 @@
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-each=${1:-30m} only=" ${*:2} "
-targets=()
-while IFS=: read -r file line; do
-  name=${line#func } name=${name%%(*}
-  [[ $only == "  " || $only == *" $name "* ]] && targets+=("$(dirname "$file") $name")
-done < <(grep -r --include='*_test.go' '^func Fuzz' . | sort)
+each=${1:-30m} names=("${@:2}")
+targets=$(for name in "${names[@]:-Fuzz.*}"; do
+  grep -r --include='*_test.go' "^func $name(.*testing.F)" . || { echo "fuzz.sh: there is no fuzz target $name" >&2 && exit 1; }
+done | sort)
 
-for name in $only; do
-  [[ "${targets[*]-} " == *" $name "* ]] || { echo "fuzz.sh: there is no fuzz target $name" >&2 && exit 1; }
-done
-((${#targets[@]})) || { echo 'fuzz.sh: there are no fuzz targets' >&2 && exit 1; }
-echo "${#targets[@]} fuzz targets, $each each"
-for target in "${targets[@]}"; do
-  read -r package name <<<"$target"
-  echo "$package $name"
-  go test "$package" -run '^$' -fuzz "^$name\$" -fuzztime "$each"
-done
+echo "$(grep -c '' <<<"$targets") fuzz targets, $each each"
+while IFS=': (' read -r file _ name _; do
+  echo "${file%/*} $name"
+  go test "${file%/*}" -run '^$' -fuzz "^$name\$" -fuzztime "$each" </dev/null
+done <<<"$targets"

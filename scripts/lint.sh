@@ -1,13 +1,11 @@
 #!/usr/bin/env bash
 # Runs every linter, even after one has failed. Start it with `make lint`, because the Makefile sets
-# the variables below. Linters that cannot be built with Go are skipped if they are not installed, except in CI.
+# GOFUMPT. Linters that cannot be built with Go are skipped if they are not installed, except in CI.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 
 read -ra gofumpt <<<"${GOFUMPT:?run this script with make lint}"
-read -ra staticcheck <<<"${STATICCHECK:?run this script with make lint}"
-read -ra actionlint <<<"${ACTIONLINT:?run this script with make lint}"
-read -ra python <<<"${TYPED_PYTHON:?run this script with make lint}"
+staticcheck=(go run honnef.co/go/tools/cmd/staticcheck@v0.8.2)
 
 # check TITLE DIRECTORY COMMAND...
 failed=0
@@ -66,12 +64,12 @@ else
   [[ ! ${CI:-} ]] || failed=1
 fi
 
-check actionlint . "${actionlint[@]}" .github/workflows/*.yml
+check actionlint . go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml
 
 interpreter=${PYTHON:-python3}
 if "$interpreter" -c 'import mypy, ruff' 2>/dev/null; then
-  check ruff . "$interpreter" -m ruff check --no-cache "${python[@]}"
-  check mypy . "$interpreter" -m mypy --strict --cache-dir /dev/null "${python[@]}"
+  check ruff . "$interpreter" -m ruff check --no-cache scripts/memory.py
+  check mypy . "$interpreter" -m mypy --strict --cache-dir /dev/null scripts/memory.py
   # Each exercise has a module named main, so mypy must check them separately.
   for program in examples/exercises/[1-3]-*/python "$assembled"/*/python; do
     check "ruff in ${program#"$assembled"/}" "$program" "$interpreter" -m ruff check --no-cache --target-version py39 .

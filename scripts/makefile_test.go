@@ -41,7 +41,7 @@ func TestTestSelection_RunsOnlyTheSelectedTests(t *testing.T) {
 func TestFuzz_FailsUnlessEveryTargetExists(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, "scripts/fuzz.sh")
-	r.run(t, "scripts/fuzz.sh", "1x").expect(t, 1, "there are no fuzz targets")
+	r.run(t, "scripts/fuzz.sh", "1x").expect(t, 1, "there is no fuzz target")
 	r.write(t, "a/a_test.go", "package a\n\nfunc FuzzParse(f *testing.F) {}\n")
 	r.run(t, "scripts/fuzz.sh", "1x", "FuzzParse", "FuzzPars").expect(t, 1, "there is no fuzz target FuzzPars\n")
 }

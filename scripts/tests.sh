@@ -66,14 +66,10 @@ repeat)
   ;;
 nonempty)
   # Go only warns about an empty selection, so renaming a test would turn its check off.
-  "${@:2}" | {
-    empty=0
-    while IFS= read -r line; do
-      printf '%s\n' "$line"
-      [[ $line != *'no tests to run'* ]] || empty=1
-    done
-    exit "$empty"
-  }
+  "${@:2}" | while IFS= read -r line; do
+    printf '%s\n' "$line"
+    [[ $line != *'no tests to run'* ]] || { cat && exit 1; }
+  done
   ;;
 *)
   echo "usage: scripts/tests.sh except 'PACKAGE...' [FLAG...] | shortened | only [FLAG...] | repeat COUNT [PACKAGE...] | nonempty COMMAND..." >&2
