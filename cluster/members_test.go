@@ -29,6 +29,15 @@ func untilMembers(c *clustertest.Cluster, want string) {
 	})
 }
 
+// addNonvoter adds n4 to a cluster of three voters, and waits until n4 follows the leader.
+func addNonvoter(c *clustertest.Cluster) *cluster.Node {
+	c.Add("n4")
+	n4 := c.Start("n4")
+	untilMembers(c, "n1 voter, n2 voter, n3 voter, n4 nonvoter")
+	time.Sleep(time.Second) // Let the nodes probe each other.
+	return n4
+}
+
 func mustRemove(t *testing.T, n *cluster.Node, id string) {
 	t.Helper()
 	if _, err := n.Remove(ctx, id); err != nil {
@@ -59,6 +68,9 @@ func TestMembers_JoinAndReplace(t *testing.T) {
 		c.Until("n4 has caught up", func() bool { return token(late, "a") == g.Token })
 		time.Sleep(10 * time.Second)
 		untilMembers(c, "n1 voter, n2 voter, n3 voter, n4 nonvoter")
+		if m := c.Leader().Members(); m.Voters != 3 || m.Majority != 2 {
+			t.Errorf("the leader reports %d voters and a majority of %d, want 3 and 2", m.Voters, m.Majority)
+		}
 
 		dead := others(c, c.Leader().ID())[0]
 		c.Crash(dead)
@@ -185,7 +197,8 @@ func TestMembers_RemoveLeader_Twice(t *testing.T) {
 	})
 }
 
-// The only voter refuses to transfer its leadership, even if there is a nonvoter.
+// The only voter refuses to transfer its leadership, even if there is a nonvoter. When it
+// shuts down, it does not attempt a transfer.
 func TestTransfer_OnlyVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, clustertest.Options{})
@@ -195,6 +208,9 @@ func TestTransfer_OnlyVoter(t *testing.T) {
 		untilMembers(c, "n1 voter, n2 nonvoter")
 		if _, err := c.Leader().Transfer(ctx, ""); !asError(err, new(*cluster.Unsafe)) {
 			t.Errorf("Transfer returned %T: %v; want an Unsafe error", err, err)
+		}
+		if err := c.Leader().StepDown(ctx); err != nil {
+			t.Errorf("StepDown returned %v, want no error", err)
 		}
 	})
 }

@@ -87,6 +87,30 @@ func TestNode_Lease_OnDeposedLeader_NeverShowsOldHolder(t *testing.T) {
 	})
 }
 
+// A nonvoter takes no part in an election, so its term says nothing about a newer leader. The two
+// voters on the other side are a majority without it.
+func TestNode_Lease_IsConfirmedOnlyByVoters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, withLongTimeouts("n1"))
+		old := transfer(t, c, "n1")
+		addNonvoter(c)
+		c.Net.Partition([]string{"n1:8000", "n4:8000"}, []string{"n2:8000", "n3:8000"})
+		leader := c.Leader("n2", "n3")
+		mustAcquire(t, leader, acquire("job", "alice", "1", time.Minute))
+		if view, _, err := leader.Lease(ctx, "job", cluster.Linearizable); err != nil || view.Lease == nil {
+			t.Errorf("a read on the new leader returned %+v, %v; want the lease", view, err)
+		}
+
+		view, _, err := old.Lease(ctx, "job", cluster.Linearizable)
+		if !isUnavailable(err, cluster.NoQuorum) {
+			t.Errorf("a read on the old leader returned %+v, %v; want no_quorum", view, err)
+		}
+		if role, n4 := old.Status().Role, old.Members().Members[3]; role != cluster.Leader || !n4.Reachable {
+			t.Errorf("n1 is a %s and sees %+v; want a leader that reaches n4, or the test checks nothing", role, n4)
+		}
+	})
+}
+
 // This test shows why reads do not use raft.VerifyLeader. In the same situation as above,
 // VerifyLeader counts acknowledgements that were sent before it was called, and so confirms a leader
 // that has been replaced. If this test fails, the library has changed, and peers.confirm may have
