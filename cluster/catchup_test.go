@@ -319,6 +319,27 @@ func TestCatchUp_OverSharedLink_KeepsTheLeader(t *testing.T) {
 	}
 }
 
+// The leader has lost its link to n2, so it commits nothing until n3 has the snapshot, which takes
+// 20 s. n2 could be elected, but would have to wait for n3 as well, so the leader stays.
+func TestCatchUp_OfAVoterThatTheMajorityNeeds_CountsAsProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &proxy{to: []string{"n3"}}
+		c := clustertest.New(t, 3, p.options(true))
+		n1 := leaveBehind(t, c, 75)
+		term := n1.Status().Term
+		p.rate.Store(15_000)
+		defer p.rate.Store(0)
+		c.Start("n3")
+		time.Sleep(time.Second)
+		c.Cut("n1", "n2")
+		began, outcome := time.Now(), n1.Propose(acquire("next", "h", "1", time.Hour))
+		c.Until("the write has ended", func() bool { _, known := outcome(); return known })
+		if err, _ := outcome(); err != nil || time.Since(began) < 15*time.Second || n1.Status().Term != term {
+			t.Errorf("the write returned %v after %v in term %d, want success after at least 15s in term %d", err, time.Since(began), n1.Status().Term, term)
+		}
+	})
+}
+
 // The leader sends catch-up data in parts of adaptive size. The parts must grow quickly on a fast
 // link, even if the follower is far away or has a slow disk.
 func TestCatchUp_OverFastLink_IsNotSlowedDown(t *testing.T) {

@@ -42,6 +42,19 @@ func TestRemove_RemainingVoterIsBehind_IsRefused(t *testing.T) {
 	})
 }
 
+// A nonvoter that confirms the log does not make up for a voter that is down.
+func TestRemove_MajorityOnlyWithANonvoter_IsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		addNonvoter(c)
+		c.Crash("n3")
+		if _, err := n1.Remove(ctx, "n2"); !asError(err, new(*cluster.Unsafe)) || !strings.Contains(err.Error(), "1 of 2 voters") {
+			t.Errorf("the removal returned %v, want an Unsafe error that counts 1 of 2 voters", err)
+		}
+	})
+}
+
 // A removal waits for an uncommitted change that no request is waiting for anymore. Otherwise it
 // would report that n4 is not a member, although the leader already lists n4.
 func TestRemove_MemberOfUncommittedChange_IsRemoved(t *testing.T) {

@@ -115,6 +115,26 @@ func TestDivergence_WithoutAMajority_IsOnlyReported(t *testing.T) {
 	})
 }
 
+// One voter and a nonvoter are not a majority against another voter.
+func TestDivergence_CountsOnlyVoters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		leader := transfer(t, c, "n1")
+		addNonvoter(c)
+		c.Crash("n3")
+		mustAcquire(t, leader, acquire("job", "alice", "1", time.Hour))
+		time.Sleep(time.Second)
+		n2 := c.Node("n2")
+		corrupt(n2)
+		c.Until("n2 differs from n1 and n4", func() bool { return n2.Gauges().DivergedPeers == 2 })
+		time.Sleep(5 * time.Second)
+		if err := n2.Err(); err != nil {
+			t.Errorf("n2 has stopped with %v, want it to keep running", err)
+		}
+		c.Close("n2")
+	})
+}
+
 // n3 diverges and stops, and then n2 diverges. The two must not count as a majority against n1,
 // whose state is correct.
 func TestDivergence_OneAfterTheOther_SparesTheCorrectNode(t *testing.T) {

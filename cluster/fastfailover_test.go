@@ -346,6 +346,23 @@ func TestFastFailover_CountsOnlyVoters(t *testing.T) {
 	})
 }
 
+// n3 has fast failover turned off, so only n2 and the nonvoter report the crash.
+func TestFastFailover_IgnoresReportOfNonvoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			cfg.FastFailover = cfg.ID != "n3"
+		}})
+		old := transfer(t, c, "n1")
+		n4 := addNonvoter(c)
+		time.AfterFunc(20*time.Millisecond, func() { // before an early election could end the reports
+			if !c.Node("n2").ReportsCrash() || !n4.ReportsCrash() {
+				t.Error("n2 and n4 do not both report the crash, so the test checks nothing")
+			}
+		})
+		mustWaitForTimers(t, c, old, func() { c.Crash("n1") })
+	})
+}
+
 func TestFastFailover_SkipsWithdrawnNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 5, clustertest.Options{})

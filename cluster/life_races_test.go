@@ -36,6 +36,20 @@ func TestLives_RestoredNodeWithADeadNonvoter_DoesNotStopTheMajority(t *testing.T
 	}
 }
 
+// A node that reports itself as alone stops no majority of another life.
+func TestLives_OnlyVoter_IsAloneOnceItsNonvoterIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 1, clustertest.Options{})
+		n1 := c.Leader()
+		c.Add("n2")
+		c.Start("n2")
+		untilMembers(c, "n1 voter, n2 nonvoter")
+		c.Until("n1 is not alone", func() bool { return !n1.ReportsAlone() })
+		c.Crash("n2")
+		c.Until("n1 is alone", n1.ReportsAlone)
+	})
+}
+
 // The old cluster has grown from one node, so its list of initial members names only that node.
 func TestLives_OneOldAddressIsKnown_AllOldMembersStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

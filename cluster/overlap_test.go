@@ -118,6 +118,25 @@ func TestOverlap_CommitWaitsForTheLeadersFlush(t *testing.T) {
 	}
 }
 
+// The only voter is a majority by itself, so withholding the confirmation of a nonvoter would not
+// delay the commit.
+func TestOverlap_OnlyVoterWithANonvoter_CommitWaitsForTheFlush(t *testing.T) {
+	withBothLogs(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		leader := c.Leader()
+		c.Add("n2")
+		c.Start("n2")
+		untilMembers(c, "n1 voter, n2 nonvoter")
+		f := holdFlush(c, leader)
+		if got := leader.Status().CommitIndex; got >= f.index {
+			t.Errorf("the commit index is %d, although entry %d is not flushed", got, f.index)
+		}
+		f.end(nil)
+		if err := <-f.result; err != nil {
+			t.Errorf("acquire after the flush: %v", err)
+		}
+	})
+}
+
 func TestOverlap_LaterTermWaitsForTheFlush(t *testing.T) {
 	withBothLogs(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		old := c.Leader()

@@ -287,10 +287,12 @@ func TestStepDown_PrefersASuccessorThatReachesAMajority(t *testing.T) {
 	}
 }
 
+// n2 and n3 both reach the nonvoter, but that does not give either of them a majority.
 func TestStepDown_WithoutASuccessorThatReachesAMajority_TransfersToNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		n1 := transfer(t, c, "n1")
+		addNonvoter(c)
 		term := n1.Status().Term
 		c.Cut("n2", "n3")
 		c.Cut("n3", "n2")

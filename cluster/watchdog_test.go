@@ -268,19 +268,23 @@ func TestLeader_SlowDisks_KeepsLeading(t *testing.T) {
 	})
 }
 
-// Large packets to n3 are lost, and n2 has crashed. No other node could lead, so the leader
-// stays, and commits the entry when the path has been repaired.
+// Large packets to n3 are lost, and n2 has crashed. Only a nonvoter has the whole log. No other node
+// could lead, so the leader stays, and commits the entry when the path has been repaired.
 func TestLeader_ThatCannotCommit_StaysIfNobodyCanTakeOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var faulty atomic.Bool
-		c := clustertest.New(t, 3, dropsWrites(func(p []byte) bool { return faulty.Load() && len(p) > 1500 }))
+		c := clustertest.New(t, 3, dropsWrites(func(p []byte) bool { return faulty.Load() && len(p) > 1500 }, "n3"))
 		n1 := transfer(t, c, "n1")
+		n4 := addNonvoter(c)
 		c.Crash("n2")
 		faulty.Store(true)
 		outcome := n1.Propose(acquires("large", 1, 3000)[0])
 		mustKeepLeading(t, n1)
 		if _, known := outcome(); known {
 			t.Fatal("the large entry was not blocked")
+		}
+		if got, want := n4.Status().LastIndex, n1.Status().LastIndex; got != want {
+			t.Fatalf("the log of the nonvoter ends at index %d, want %d", got, want)
 		}
 		faulty.Store(false)
 		c.Until("the entry is committed", func() bool { err, known := outcome(); return known && err == nil })
