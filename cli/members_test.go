@@ -52,6 +52,16 @@ func TestFaultToleranceNote_DoesNotCountAVoterThatCannotReadTheData(t *testing.T
 	}
 }
 
+func TestFaultToleranceNote_DoesNotCountANonvoter(t *testing.T) {
+	voter := wire.Member{Suffrage: "voter", Reachable: new(true)}
+	nonvoter := wire.Member{Suffrage: "nonvoter", Reachable: new(true)}
+	c := wire.Cluster{Voters: 2, Majority: 2, Members: []wire.Member{voter, voter, nonvoter}}
+	const want = "2 voters, 2 reachable, a majority is 2: one more failure stops the cluster"
+	if got := new(program).faultToleranceNote(c, nil); got != want {
+		t.Errorf("the note is %q, want %q", got, want)
+	}
+}
+
 func TestFaultToleranceNote_WithoutQuorum_SpeaksOnlyOfTheRespondingNode(t *testing.T) {
 	c := wire.Cluster{Voters: 3, Majority: 2, Members: []wire.Member{{Suffrage: "voter", Reachable: new(true)}, {Suffrage: "voter"}, {Suffrage: "voter"}}}
 	const want = "3 voters, 1 reachable, a majority is 2: the node that responded has no quorum; if a majority is connected elsewhere, it can still grant and expire leases"

@@ -41,6 +41,23 @@ func TestDirectory_ChoosesTheLeaderAlthoughTheFollowersRespondFirst(t *testing.T
 	})
 }
 
+// The first leader that responds may have been replaced, so its response alone decides nothing.
+func TestDirectory_MajorityNeedsTwoOfThreeMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDirectory(Config{Servers: []string{"n1:8000", "n2:8000", "n3:8000"}, Logger: hclog.NewNullLogger()})
+		defer d.close()
+		for _, address := range d.cfg.Servers {
+			d.members = append(d.members, wire.Node{Address: address})
+		}
+		for i, want := range []bool{false, true} {
+			d.nodes[d.cfg.Servers[i]].respondedAt = time.Now()
+			if got := d.majorityRespondsLocked(); got != want {
+				t.Errorf("after %d of 3 members have responded, majorityRespondsLocked returns %v, want %v", i+1, got, want)
+			}
+		}
+	})
+}
+
 func TestDirectory_ExplainsThatMostServersAreNotMembers(t *testing.T) {
 	inWorld(t, options{gateway: func(c *Config) { c.Servers = []string{"n3:8000", "gone:8000"} }}, func(w *world) {
 		w.expect(503, "most of its servers are down or are not members", "POST /v1/acquire", alice)

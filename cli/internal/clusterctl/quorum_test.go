@@ -80,8 +80,20 @@ func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
 	}
 }
 
-// No node responds with its log until all nodes have received the request.
-func TestSurvey_ReadsTheLogsConcurrently(t *testing.T) {
+func TestHasMajority_NeedsMoreThanHalfOnTheSideOfTheNode(t *testing.T) {
+	c := cluster{nodes: firstNodes(4)}
+	procs := processSet{"n1": {}, "n2": {}, "n3": {}, "n4": {}}
+	for size, want := range map[int]bool{2: false, 3: true} {
+		split := partition{c.nodes[:size], c.nodes[size:]}
+		if got := c.hasMajority(procs, split, "n1"); got != want {
+			t.Errorf("with the partition %v, hasMajority returns %v for n1, want %v", split, got, want)
+		}
+	}
+}
+
+// surveyOfFakes surveys three nodes that respond to each request with the result of respond.
+func surveyOfFakes(t *testing.T, respond func(*http.Request) any) survey {
+	t.Helper()
 	base, err := process.FreeBasePort(3)
 	if err != nil {
 		t.Fatal(err)
@@ -91,22 +103,9 @@ func TestSurvey_ReadsTheLogsConcurrently(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.api.Close()
-	var requests atomic.Int32
-	allArrived := make(chan struct{})
 	server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var body any = wire.Status{ID: "n", Role: "follower", LastIndex: 1}
-		if r.URL.Path == "/v1/log" {
-			if requests.Add(1) == 3 {
-				close(allArrived)
-			}
-			select {
-			case <-allArrived:
-			case <-r.Context().Done():
-			}
-			body = json.RawMessage(`{"entries":[{"index":1,"term":1}]}`)
-		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(body) // the survey may have given up
+		_ = json.NewEncoder(w).Encode(respond(r)) // the survey may have given up
 	})}
 	defer server.Close()
 	procs := processSet{}
@@ -118,7 +117,39 @@ func TestSurvey_ReadsTheLogsConcurrently(t *testing.T) {
 		go func() { _ = server.Serve(listener) }() // until Close
 		procs[node] = nodeProcess{}
 	}
-	if s := c.surveyOf(procs); len(s.lastTerms) != 3 {
+	return c.surveyOf(procs)
+}
+
+// No node responds with its log until all nodes have received the request.
+func TestSurvey_ReadsTheLogsConcurrently(t *testing.T) {
+	var requests atomic.Int32
+	allArrived := make(chan struct{})
+	s := surveyOfFakes(t, func(r *http.Request) any {
+		if r.URL.Path != "/v1/log" {
+			return wire.Status{ID: "n", Role: "follower", LastIndex: 1}
+		}
+		if requests.Add(1) == 3 {
+			close(allArrived)
+		}
+		select {
+		case <-allArrived:
+		case <-r.Context().Done():
+		}
+		return json.RawMessage(`{"entries":[{"index":1,"term":1}]}`)
+	})
+	if len(s.lastTerms) != 3 {
 		t.Errorf("the survey found the last terms %v of %d nodes that responded, want 3 terms", s.lastTerms, len(s.statuses))
+	}
+}
+
+func TestSurvey_CountsOnlyVoters(t *testing.T) {
+	s := surveyOfFakes(t, func(r *http.Request) any {
+		if r.URL.Path != "/v1/cluster" {
+			return wire.Status{ID: "n", Role: "follower"}
+		}
+		return wire.Cluster{Members: []wire.Member{{ID: "n1", Suffrage: "voter"}, {ID: "n2", Suffrage: "nonvoter"}}}
+	})
+	if got := s.voters.String(); got != "n1" {
+		t.Errorf("the survey found the voters %q, want only n1", got)
 	}
 }

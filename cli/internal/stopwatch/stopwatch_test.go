@@ -115,6 +115,15 @@ func TestStopwatch_ModelOfTimersExcludesFastFailovers(t *testing.T) {
 	}
 }
 
+func TestStopwatch_ModelOfTimersCountsOnlyVoters(t *testing.T) {
+	w, _ := newStopwatch()
+	want := w.expected(0.5)
+	w.members = append(w.members, wire.Member{Suffrage: "nonvoter"})
+	if got := w.expected(0.5); got != want {
+		t.Errorf("with a nonvoter, the expected median is %v, want %v as without it", got, want)
+	}
+}
+
 // Each outage is counted in exactly one bar of the histogram, and the expected counts add up to the
 // number of outages.
 func TestStopwatch_Summary_CountsEachOutageOnce(t *testing.T) {
