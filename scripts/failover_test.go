@@ -56,3 +56,17 @@ func TestCluster_LaterNodesInheritFastFailover(t *testing.T) {
 		expect(t, 0, "fast failover is on for n1 n2 n4 and off for n3")
 	c.do(t, "restart").expect(t, 0, "fast failover is off, ")
 }
+
+// Two of four nodes are running, but they are two of three voters, so they elect a leader. In slow mode,
+// that takes seconds, so the last command starts during the election.
+func TestCluster_KillLeader_WaitsForAnElectionAlthoughANonvoterIsDown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
+	c := newCluster(t)
+	c.do(t, "start", "--slow").expect(t, 0)
+	c.do(t, "add").expect(t, 0, "nonvoter")
+	c.do(t, "kill", "n4").expect(t, 0, "killed n4")
+	c.do(t, "pause", "leader").expect(t, 0, "paused n")
+	c.do(t, "kill", "leader").expect(t, 0, "killed n")
+}

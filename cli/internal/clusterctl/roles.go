@@ -54,15 +54,13 @@ func (c *cluster) leader() (leader string) {
 	return leader
 }
 
-// awaitLeader is like leader, but waits for an election to finish if a majority can hold one
-// by itself.
+// awaitLeader is like leader, but waits for an election to finish if a majority of the voters can
+// hold one by itself.
 func (c *cluster) awaitLeader() (leader string) {
 	if leader = c.leader(); leader != "" || c.is(manual) {
 		return leader
 	}
-	procs := c.processes()
-	split := c.currentPartition(procs)
-	if !slices.ContainsFunc(c.nodes, func(node string) bool { return c.hasMajority(procs, split, node) }) {
+	if len(c.survey().connected()) == 0 {
 		return ""
 	}
 	limit := 10 * time.Second
