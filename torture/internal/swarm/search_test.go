@@ -30,7 +30,6 @@ var (
 	replay    = flag.Bool("replay", false, "run one plan, and print its trace")
 	shrink    = flag.Bool("shrink", false, "look for a simpler plan with the same violation")
 	planFile  = flag.String("plan", "", "replay or shrink the plan in this `FILE` instead of the plan of -seed")
-	_         = flag.Int("attempts", 1, "ignored, because a seeded run repeats exactly")
 	verbose   = flag.Bool("trace", false, "add the logs of the nodes and their requests to the trace of a replay")
 )
 
