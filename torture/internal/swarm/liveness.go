@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -14,7 +15,8 @@ import (
 // A voter could be elected if it is connected to a majority of the voters, and its log is at least as
 // up to date as each of their logs. The bound is the failover time plus about 1 s. Under a fault that
 // makes a leader step down, the bound also includes the time that the leader needs for that decision.
-// Time does not count while a link carries bytes that it has not carried before.
+// Time does not count while a link carries bytes that it has not carried before. Nor does the pause
+// after a fragile link has broken a request, provided that the leader then sends a new request.
 //
 // No progress is required while a fault delays a link, a connection or the state machine, or while the
 // majority needs a node whose disk was slowed down or whose entries are lost. Nor is it required if
@@ -25,7 +27,7 @@ type liveness struct {
 	calmSince time.Duration
 	// suspended counts the faults during which nothing is claimed, because they slow things down.
 	suspended int
-	// excused lists the periods in which new bytes were in transit. They do not count toward the bound.
+	// excused lists the periods that do not count toward the bound. They are in order and do not overlap.
 	excused []period
 	claimed time.Duration
 	streams map[stream]*progress
@@ -87,14 +89,15 @@ func (w *world) isSlow() bool {
 
 type period struct{ from, to time.Duration }
 
-// excuse stops the clock of the liveness oracles for d from now.
-func (w *world) excuse(d time.Duration) {
-	now, all := w.now(), w.live.excused
-	if n := len(all); n > 0 && all[n-1].to >= now {
-		all[n-1].to = max(all[n-1].to, now+d)
-	} else {
-		w.live.excused = append(all, period{now, now + d})
+// excuse stops the clock of the liveness oracles between from, which may be past, and d after now.
+func (w *world) excuse(from, d time.Duration) {
+	p, all := period{from, w.now() + d}, w.live.excused
+	for len(all) > 0 && all[len(all)-1].to >= p.from {
+		last := all[len(all)-1]
+		p = period{min(p.from, last.from), max(p.to, last.to)}
+		all = all[:len(all)-1]
 	}
+	w.live.excused = append(all, p)
 }
 
 // overdue reports whether the cluster has had its full time since a moment.
@@ -235,7 +238,8 @@ func (w *world) checkProgress(c *conn, term uint64, at position) {
 	allTerms.sent[at]++
 	p.latest, c.request.isRepeat = at.index, p.sent[at] > 1 || allTerms.sent[at] > excusedAttempts
 	if !c.request.isRepeat && c.limit() > 0 { // Small requests need many round trips, and some of them fail.
-		w.excuse(8*w.plan.Latency + 2*w.plan.Flush + 50*time.Millisecond)
+		w.excuse(cmp.Or(c.link.brokeAt, w.now()), 8*w.plan.Latency+2*w.plan.Flush)
+		c.link.brokeAt = 0
 	}
 	switch max(p.sent[at], p.stepsBack/2) {
 	case repeatLimit:

@@ -150,6 +150,7 @@ func (c *conn) write(b []byte) (int, error) {
 	w, accepted := c.p.world, false
 	w.locked(func() {
 		if c.request.bytes += len(b); c.isTooLarge() {
+			c.link.brokeAt = w.now()
 			c.reset()
 			return
 		}
@@ -198,9 +199,9 @@ func (c *conn) transmit(b []byte, prepare func()) (written int, err error) {
 			switch {
 			case c.request.isRepeat:
 			case isPaced: // The leader sends more only after a response to the request or to a heartbeat.
-				w.excuse(takes + heartbeatPause + 4*w.plan.Latency + w.plan.Flush)
+				w.excuse(w.now(), takes+heartbeatPause+4*w.plan.Latency+w.plan.Flush)
 			default:
-				w.excuse(takes)
+				w.excuse(w.now(), takes)
 			}
 		})
 		time.Sleep(takes)

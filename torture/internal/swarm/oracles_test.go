@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"errors"
+	"net"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -130,8 +131,8 @@ func TestLiveness_Writes(t *testing.T) {
 			n1.machine.diskDelay = time.Second
 			elapse(w, flushesToGiveWay*time.Second)
 		}),
-		waiting("new bytes are in transit", "", func(w *world, _, _, _ fake) { w.excuse(w.plan.still()) }),
-		waiting("the bytes have long arrived", NoWrite, func(w *world, _, _, _ fake) { w.excuse(time.Second) }),
+		waiting("new bytes are in transit", "", func(w *world, _, _, _ fake) { w.excuse(w.now(), w.plan.still()) }),
+		waiting("the bytes have long arrived", NoWrite, func(w *world, _, _, _ fake) { w.excuse(w.now(), time.Second) }),
 		waiting("the longer log has its peer at another address", "", func(w *world, n1, n2, n3 fake) {
 			crash(w, n1)
 			n2.view.disk.Last.Index++
@@ -190,6 +191,50 @@ func TestLiveness_Members(t *testing.T) {
 			repeatTimes(w, n1, n2, repeatLimit-1)
 		}},
 		{"a node counts other voters than its disk has", oracle.MembersGoBack, func(_ *testing.T, _ *world, _, n2, _ fake) { n2.view.voters = 1 }},
+	})
+}
+
+// The leader pauses after each request that a fragile link breaks. Together, the pauses exceed the bound
+// many times, so the verdict must depend on whether the catch-up advances.
+func TestLiveness_FragileLink(t *testing.T) {
+	const limit, attempts = 32 << 10, repeatLimit - 1
+	catchUp := func(name string, want oracle.Name, size int, step uint64, pause time.Duration) scenario {
+		return scenario{name, want, func(_ *testing.T, w *world, n1, n2, n3 fake) {
+			n1.view.applied, n2.view.applied, n3.machine.requestLimit = 100, 100, limit
+			shared := new(link)
+			for attempt := range uint64(attempts) {
+				ours, theirs := net.Pipe()
+				theirs.Close()
+				c := &conn{Conn: ours, p: n1.process, peer: n3.machine, link: shared}
+				w.checkProgress(c, 1, position{index: 1 + attempt*step})
+				_, _ = c.write(make([]byte, size)) // fails, because nobody reads
+				elapse(w, pause)
+			}
+			n3.view.applied = 100
+		}}
+	}
+	bound := Plan{}.recoveryTime()
+	check(t, []scenario{
+		catchUp("the leader advances after each break", "", limit+1, 1, bound/2),
+		catchUp("the leader repeats the request that broke", MemberBehind, limit+1, 0, bound/2),
+		catchUp("one pause exceeds the bound", MemberBehind, limit+1, 1, 2*bound),
+		catchUp("the leader pauses although the link breaks nothing", MemberBehind, limit, 1, bound/2),
+	})
+}
+
+func TestExcuse_CountsOverlappingPeriodsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(Plan{}, false)
+		defer w.abort()
+		for range 3 {
+			w.sleep(2 * time.Second)
+			w.excuse(w.now(), time.Second)
+		}
+		w.excuse(3500*time.Millisecond, 0)
+		want := []period{{2 * time.Second, 3 * time.Second}, {3500 * time.Millisecond, 7 * time.Second}}
+		if !slices.Equal(w.live.excused, want) {
+			t.Errorf("got the excused periods %v, want %v", w.live.excused, want)
+		}
 	})
 }
 

@@ -59,10 +59,11 @@ func (a *act) narrowLink() bool {
 // isNarrow reports whether a fault limits the rate of the connection's link. The caller holds world.mu.
 func (c *conn) isNarrow() bool { return c.p.machine.rate > 0 || c.peer != nil && c.peer.rate > 0 }
 
-// link is the queue that all connections from one process to another share while their link is narrow.
-// It is guarded by world.mu.
+// link is what all connections from one process to another share. While it is narrow, their writes wait
+// in one queue. It is guarded by world.mu.
 type link struct {
-	last chan struct{} // closed when the latest write has left the queue; nil if the queue is empty
+	last    chan struct{} // closed when the latest write has left the queue; nil if the queue is empty
+	brokeAt time.Duration // when the fragile link last broke a request; 0 once a new request has followed
 }
 
 // enqueue waits until all earlier writes have left a narrow link. It returns the function with which
