@@ -118,6 +118,7 @@ your_turn "Acquire jobs/invoices as the holder alice, with the request ID $id." 
   "bin/leasehold acquire --holder HOLDER --request-id ID NAME" \
   sent_same_request showing "holder token replayed" \
   "$binary" acquire --json --holder alice --ttl "$all_day" --request-id "$id" jobs/invoices
+[[ $own_command ]] || expect "the token in the response to the retry" "$token" "$(got token)"
 read_lease jobs/invoices
 expect "the token of the lease" "$token" "$(got token)"
 expect "the request that made the grant" "$id" "$(got request_id)"
