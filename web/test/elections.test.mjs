@@ -3,12 +3,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { currentBallot, refusalReason, verdictOf } from '../model/ballot.mjs';
+import { currentBallot, passes, refusalReason, verdictOf } from '../model/ballot.mjs';
 import { clusterAt } from '../model/cluster.mjs';
 import { liveFlights } from '../model/flights.mjs';
 import { newHistory, record } from '../model/history.mjs';
 import { lastElection, milestones } from '../model/milestones.mjs';
 import { recordElection } from '../model/recording.mjs';
+import { oldEntryOnMajority } from '../model/replication.mjs';
 import { cellFinder, firstConflict } from '../model/table.mjs';
 import { chaptersOf } from '../scenarios/crash.mjs';
 import { replaySummary } from '../view/cluster/replay.mjs';
@@ -57,6 +58,29 @@ test('non-voters do not decide which side of a split is cut off', () => {
   const history = pollAll(nodes, 1000);
   setMembers(history, 0, ['n1', 'n2', 'n3'], ['n4']);
   assert.deepEqual(marksOf(history, 'split')[0].cutOff, ['n3', 'n4']);
+});
+
+test('a non-voter does not raise the majority', () => {
+  const history = pollAll(fakeNodes(4), 1000);
+  setMembers(history, 0, ['n1', 'n2', 'n3'], ['n4']);
+  assert.equal(clusterAt(history, 1000).majority, 2);
+});
+
+test('a pre-vote passes only with a majority', () => {
+  const ballot = { candidate: 'n1', messages: [{ success: true, returned: 5, request: { seq: 1 } }] };
+  const passesWith = (granted) => passes(ballot, () => ({ majority: 3, nodes: [{ id: 'n1', round: { rpc: 'pre_vote', seq: 1, granted } }] }));
+  assert.deepEqual([['n2'], ['n2', 'n3']].map(passesWith), [false, true]);
+});
+
+test('an old entry is on a majority only if enough voters store it', () => {
+  // The argument has the term of entry 2 on each node, or 0 if the node lacks it. The last node is not a voter.
+  const find = (...terms) => {
+    const nodes = terms.map((stored, i) => ({ stored, voter: i < 5, term: 4, commit: 1, lastIndex: stored ? 2 : 1 }));
+    return oldEntryOnMajority({ nodes, leader: nodes[0], majority: 3 }, (node) => ({ term: node.stored }));
+  };
+  assert.deepEqual(find(2, 2, 2, 0, 0, 0), { index: 2, term: 2, holders: 3 });
+  assert.equal(find(2, 2, 0, 0, 0, 2), null);
+  assert.equal(find(2, 2, 3, 0, 0, 0), null);
 });
 
 test('a failover is not counted from a pause that the leader survived', () => {
