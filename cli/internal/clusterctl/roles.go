@@ -60,7 +60,9 @@ func (c *cluster) awaitLeader() (leader string) {
 	if leader = c.leader(); leader != "" || c.is(manual) {
 		return leader
 	}
-	if len(c.survey().connected()) == 0 {
+	s := c.survey()
+	mayHaveMajority := len(s.voters) == 0 && 2*len(s.procs.running()) > len(c.nodes) // the nodes are too busy to respond
+	if len(s.connected()) == 0 && !mayHaveMajority {
 		return ""
 	}
 	limit := 10 * time.Second
