@@ -15,8 +15,8 @@ import (
 // A voter could be elected if it is connected to a majority of the voters, and its log is at least as
 // up to date as each of their logs. The bound is the failover time plus about 1 s. Under a fault that
 // makes a leader step down, the bound also includes the time that the leader needs for that decision.
-// Time does not count while a link carries bytes that it has not carried before. Nor does the pause
-// after a fragile link has broken a request, provided that the leader then sends a new request.
+// Time does not count while a link carries bytes that it has not carried before. Nor does Raft's usual
+// pause after a fragile link has broken a request, provided that the leader then sends a new request.
 //
 // No progress is required while a fault delays a link, a connection or the state machine, or while the
 // majority needs a node whose disk was slowed down or whose entries are lost. Nor is it required if
@@ -217,6 +217,9 @@ const (
 // request that delays the heartbeats can cause an election, but it must not do so in every term.
 const excusedAttempts = 4
 
+// longestRetryPause is somewhat longer than the 60 to 110 ms that Raft waits after a failed request.
+const longestRetryPause = 150 * time.Millisecond
+
 func (w *world) progressOf(s stream) *progress {
 	if w.live.streams[s] == nil {
 		w.live.streams[s] = &progress{sent: map[position]int{}}
@@ -238,7 +241,8 @@ func (w *world) checkProgress(c *conn, term uint64, at position) {
 	allTerms.sent[at]++
 	p.latest, c.request.isRepeat = at.index, p.sent[at] > 1 || allTerms.sent[at] > excusedAttempts
 	if !c.request.isRepeat && c.limit() > 0 { // Small requests need many round trips, and some of them fail.
-		w.excuse(cmp.Or(c.link.brokeAt, w.now()), 8*w.plan.Latency+2*w.plan.Flush)
+		pause := min(w.now()-cmp.Or(c.link.brokeAt, w.now()), longestRetryPause)
+		w.excuse(w.now()-pause, 8*w.plan.Latency+2*w.plan.Flush)
 		c.link.brokeAt = 0
 	}
 	switch max(p.sent[at], p.stepsBack/2) {

@@ -195,30 +195,30 @@ func TestLiveness_Members(t *testing.T) {
 }
 
 // The leader pauses after each request that a fragile link breaks. Together, the pauses exceed the bound
-// many times, so the verdict must depend on whether the catch-up advances.
+// several times, so the verdict must depend on the cause and the length of each pause.
 func TestLiveness_FragileLink(t *testing.T) {
-	const limit, attempts = 32 << 10, repeatLimit - 1
-	catchUp := func(name string, want oracle.Name, size int, step uint64, pause time.Duration) scenario {
+	const limit, usualPause = 32 << 10, 110 * time.Millisecond
+	bound := Plan{}.recoveryTime()
+	catchUp := func(name string, want oracle.Name, size int, pause time.Duration) scenario {
 		return scenario{name, want, func(_ *testing.T, w *world, n1, n2, n3 fake) {
 			n1.view.applied, n2.view.applied, n3.machine.requestLimit = 100, 100, limit
 			shared := new(link)
-			for attempt := range uint64(attempts) {
+			for attempt := range uint64(3 * bound / pause) {
 				ours, theirs := net.Pipe()
 				theirs.Close()
 				c := &conn{Conn: ours, p: n1.process, peer: n3.machine, link: shared}
-				w.checkProgress(c, 1, position{index: 1 + attempt*step})
+				w.checkProgress(c, 1, position{index: 1 + attempt})
 				_, _ = c.write(make([]byte, size)) // fails, because nobody reads
-				elapse(w, pause)
+				w.sleep(pause)
+				w.checkViews()
 			}
 			n3.view.applied = 100
 		}}
 	}
-	bound := Plan{}.recoveryTime()
 	check(t, []scenario{
-		catchUp("the leader advances after each break", "", limit+1, 1, bound/2),
-		catchUp("the leader repeats the request that broke", MemberBehind, limit+1, 0, bound/2),
-		catchUp("one pause exceeds the bound", MemberBehind, limit+1, 1, 2*bound),
-		catchUp("the leader pauses although the link breaks nothing", MemberBehind, limit, 1, bound/2),
+		catchUp("the leader advances after each break", "", limit+1, usualPause),
+		catchUp("the leader stalls after each break", MemberBehind, limit+1, bound/2),
+		catchUp("the leader pauses although the link breaks nothing", MemberBehind, limit, usualPause),
 	})
 }
 
