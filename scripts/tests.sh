@@ -65,7 +65,8 @@ repeat)
   exit "$failed"
   ;;
 nonempty)
-  # Go only warns about an empty selection, so renaming a test would turn its check off.
+  # Go only warns about an empty selection, so renaming a test would turn its check off. Go does not
+  # warn if only one alternative of a pattern selects nothing.
   "${@:2}" | while IFS= read -r line; do
     printf '%s\n' "$line"
     [[ $line != *'no tests to run'* ]] || { cat && exit 1; }
