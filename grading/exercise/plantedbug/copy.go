@@ -58,7 +58,7 @@ func openCopy(job *exercise.Job) error {
 			return fmt.Errorf("create the working copy: %w", err)
 		}
 		job.Notef("Created your working copy with the bug of seed %d. Edit the code in %s.", seed, job.ShortDir())
-		job.Notef("This first check is expected to end with FAIL, and its story is your clue to the bug.")
+		job.Notef("This first check is expected to fail, and its story is your clue to the bug.")
 		return nil
 	}
 	seed, err := readSeed(job.Dir)
