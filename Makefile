@@ -29,7 +29,7 @@ NOT_QUICK = ./bench ./cli/internal/clusterctl ./cli/internal/stopwatch ./client/
 PATCHING = $(wildcard ./grading/exercise/plantedbug ./torture/mutants)
 
 # The tests of these packages mostly wait for processes that they have started.
-WAITING = ./cli ./docs/clients ./scripts ./torture ./client/conformance
+WAITING = ./cli ./docs ./docs/clients ./scripts ./torture ./client/conformance
 
 TARGETS = help build dist playground dist/playground cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
 	test test-all test-packages test-processes test-examples \
