@@ -195,7 +195,7 @@ func (n *fakeNode) applyAndRespond(w http.ResponseWriter, c lease.Command) {
 	}
 	g := res.Lease.Grant
 	respond(w, 200, wire.Grant{
-		Name: res.Name, Holder: g.Holder, Token: g.Token, TTLMillis: g.TTL.Milliseconds(), RemainingMillis: g.TTL.Milliseconds(),
+		Name: res.Name, Holder: g.Holder, Token: g.Token, Generation: g.Token, TTLMillis: g.TTL.Milliseconds(), RemainingMillis: g.TTL.Milliseconds(),
 		Value: g.Value, RequestID: g.RequestID, Replayed: res.Replayed, ClusterID: "c1", Term: 1, Index: n.index,
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"net/http"
@@ -56,7 +57,7 @@ func TestClient_Durations_AreRoundedUp(t *testing.T) {
 			if r.Method == http.MethodPost {
 				_ = json.NewDecoder(r.Body).Decode(&sent)
 			}
-			return reply(wire.Grant{Name: "x", Holder: "h", Token: 1, TTLMillis: sent.TTLMillis})
+			return reply(wire.Grant{Name: "x", Holder: "h", Token: 1, Generation: 1, TTLMillis: sent.TTLMillis})
 		}}, "a:1")
 		defer c.Close()
 		l := mustAcquire(t, c, "x", AcquireOptions{TTL: time.Second / 3, Wait: time.Second + 1, LockDelay: 1})
@@ -284,12 +285,28 @@ func TestClient_Keep_OutlastsAnOutageLongerThanTheTTL(t *testing.T) {
 			if time.Since(begun) < 3*time.Second {
 				return refuse(r)
 			}
-			return reply(wire.Grant{Name: "x", Holder: "h", Token: 7, TTLMillis: 2000})
+			return reply(wire.Grant{Name: "x", Holder: "h", Token: 7, Generation: 7, TTLMillis: 2000})
 		}}, "a:1")
 		defer c.Close()
 		l, err := c.Keep(t.Context(), "x", 7)
 		if err != nil || l.State() != Held {
 			t.Errorf("Keep returned %v, and the lease is %v", err, l.State())
+		}
+	})
+}
+
+// A holder that passed the generation 0 to a register would write without fencing.
+func TestClient_RefusesAGrantWithoutAGeneration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clientOf(t, map[string]endpoint{"a:1": func(*http.Request) (*http.Response, error) {
+			return reply(wire.Grant{Name: "x", Holder: "h", Token: 7, TTLMillis: 2000})
+		}}, "a:1")
+		defer c.Close()
+		if l, err := c.Keep(t.Context(), "x", 7); l != nil || !strings.Contains(fmt.Sprint(err), "without a generation") {
+			t.Errorf("Keep returned %v and %v, want an error about the generation", l, err)
+		}
+		if l, err := c.Acquire(t.Context(), "x", AcquireOptions{}); l != nil || !strings.Contains(fmt.Sprint(err), "without a generation") {
+			t.Errorf("Acquire returned %v and %v, want an error about the generation", l, err)
 		}
 	})
 }
@@ -454,7 +471,7 @@ func TestReclaim_GrantThatArrivesLateIsNotReturned(t *testing.T) {
 			var a wire.AcquireRequest
 			switch {
 			case r.URL.Path != "/v1/acquire", json.NewDecoder(r.Body).Decode(&a) != nil, a.Reclaim:
-				return reply(wire.Grant{Name: "x", Holder: "h", Token: 9})
+				return reply(wire.Grant{Name: "x", Holder: "h", Token: 9, Generation: 9})
 			case first.CompareAndSwap(nil, &a):
 				time.Sleep(500 * time.Millisecond)
 				return reply(longGrant)

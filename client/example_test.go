@@ -34,7 +34,7 @@ func fakeCluster() *httptest.Server {
 		case r.Method == http.MethodPut:
 			fmt.Fprint(w, `{"name":"report","token":42,"fenced":true,"verdict":"accepted","index":43}`)
 		default:
-			fmt.Fprintf(w, `{"name":%q,"holder":"worker-1","token":42,"ttl_ms":%d,"cluster_id":"c1"}`, a.Name, ttl.Load())
+			fmt.Fprintf(w, `{"name":%q,"holder":"worker-1","token":42,"generation":42,"ttl_ms":%d,"cluster_id":"c1"}`, a.Name, ttl.Load())
 		}
 	}))
 }

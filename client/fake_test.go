@@ -81,7 +81,7 @@ func respondProblem(w http.ResponseWriter, status int, code string) {
 }
 
 func respondGrant(w http.ResponseWriter) {
-	respondJSON(w, http.StatusOK, wire.Grant{Name: "jobs/a", Holder: "h", Token: 7})
+	respondJSON(w, http.StatusOK, wire.Grant{Name: "jobs/a", Holder: "h", Token: 7, Generation: 7})
 }
 
 // redirectTo returns a handler that redirects every request to the leader, as a follower does.

@@ -127,7 +127,7 @@ func (g *grants) answer(method, path string, body []byte) any {
 		}
 		g.token++
 		l := &granted{Grant: wire.Grant{
-			Name: a.Name, Holder: a.Holder, RequestID: a.RequestID, TTLMillis: a.TTLMillis, Token: g.token, ClusterID: cmp.Or(g.cluster, "c1"),
+			Name: a.Name, Holder: a.Holder, RequestID: a.RequestID, TTLMillis: a.TTLMillis, Token: g.token, Generation: g.token, ClusterID: cmp.Or(g.cluster, "c1"),
 		}, until: time.Now().Add(time.Duration(a.TTLMillis) * time.Millisecond)}
 		g.held[a.Name] = l
 		return l.Grant

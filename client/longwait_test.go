@@ -65,7 +65,7 @@ func (s *waitServer) serve(r *http.Request) (*http.Response, error) {
 }
 
 var (
-	longGrant   = wire.Grant{Name: "x", Holder: "h", Token: 7}
+	longGrant   = wire.Grant{Name: "x", Holder: "h", Token: 7, Generation: 7}
 	stillQueued = []wire.Request{{Name: "x", Holder: "h", State: "queued"}}
 	waitTimeout = wire.Problem{Status: 409, Code: "wait_timeout"}
 )

@@ -99,7 +99,7 @@ type renewing struct {
 
 func (s renewing) RoundTrip(r *http.Request) (*http.Response, error) {
 	ttl := cmp.Or(s.ttl, time.Second).Milliseconds()
-	var body any = wire.Grant{Name: "x", Holder: "h", Token: 1, TTLMillis: ttl}
+	var body any = wire.Grant{Name: "x", Holder: "h", Token: 1, Generation: 1, TTLMillis: ttl}
 	if r.URL.Path == "/v1/renew-many" {
 		body = wire.RenewMany{Results: []wire.RenewResult{{Name: "x", Token: 1, Renewed: true, TTLMillis: ttl}}}
 	}

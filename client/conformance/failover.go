@@ -243,6 +243,6 @@ func falseRenewal(t *trial) {
 
 // forgedGrant returns a body that has the form of a response to acquire, renew and renew-many.
 func forgedGrant(name, holder string, token uint64) string {
-	fields := fmt.Sprintf(`"name":%q,"holder":%q,"token":%d,"ttl_ms":%d,"remaining_ms":%[4]d`, name, holder, token, shortTTL.Milliseconds())
+	fields := fmt.Sprintf(`"name":%q,"holder":%q,"token":%d,"generation":1,"ttl_ms":%d,"remaining_ms":%[4]d`, name, holder, token, shortTTL.Milliseconds())
 	return fmt.Sprintf(`{%s,"results":[{%[1]s,"renewed":true}],"term":2,"index":%d}`, fields, token)
 }

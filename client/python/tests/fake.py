@@ -144,7 +144,7 @@ class World:
             waiting = {copy.body["request_id"] for copy in self.sent("/v1/acquire") if copy.closed_at is None}
             return 200, [{"holder": "me", "state": "queued"}] if request.path.split("/")[-1] in waiting else []
         self.index += 1
-        body = {"ttl_ms": 10_000, "index": self.index, "token": self.index} | request.body
+        body = {"ttl_ms": 10_000, "index": self.index, "token": self.index, "generation": self.index} | request.body
         if request.path == "/v1/renew-many":
             body["results"] = [item | {"renewed": True, "ttl_ms": 10_000} for item in body["renewals"]]
         return 200, body

@@ -18,6 +18,13 @@ def held_by(holder, **lease):
 
 
 @on_fake_clock
+async def test_grant_without_a_generation_is_refused(world):
+    world.handlers["/v1/acquire"] = lambda r: asyncio.sleep(0, (200, r.body | {"token": 2}))
+    with pytest.raises(OutcomeUnknown):
+        await world.acquire()
+
+
+@on_fake_clock
 async def test_refusal_has_its_details_and_needs_no_cleanup(world):
     world.script("/v1/acquire", held_by("bob"))
     with pytest.raises(NotAcquired) as raised:
@@ -168,7 +175,7 @@ async def test_grant_that_an_outage_has_left_behind_does_not_block_the_next_wait
     async def then_down(request):
         await asyncio.sleep(2)
         world.down = set("abc")
-        return 200, request.body | {"token": 2}
+        return 200, request.body | {"token": 2, "generation": 2}
 
     world.handlers["/v1/acquire"] = then_down
     with pytest.raises(OutcomeUnknown):
@@ -191,7 +198,7 @@ async def test_refusal_of_a_later_request_leaves_the_outcome_of_an_acquire_unkno
         world.script("/v1/renew", problem(401, "unauthenticated"))
         if not granted:
             raise Failure("broken")
-        return 200, request.body | {"token": 2, "replayed": True}
+        return 200, request.body | {"token": 2, "generation": 2, "replayed": True}
 
     world.handlers["/v1/acquire"] = then_denied
     with pytest.raises(OutcomeUnknown, match="unauthenticated"):
@@ -213,7 +220,7 @@ async def test_reclaim_names_the_token_and_ends_the_older_lease_even_if_it_fails
 @on_fake_clock
 async def test_grant_that_this_client_has_reclaimed_is_not_returned_when_it_arrives_late(world):
     world.index = 2
-    world.handlers["/v1/acquire"] = lambda r: asyncio.sleep(0.5, (200, r.body | {"token": 2}))
+    world.handlers["/v1/acquire"] = lambda r: asyncio.sleep(0.5, (200, r.body | {"token": 2, "generation": 2}))
     late = asyncio.create_task(world.acquire())
     await asyncio.sleep(0.1)
     world.script("/v1/acquire", held_by("me", token=2, request_id=world.sent("/v1/acquire")[0].body["request_id"]))
@@ -309,7 +316,7 @@ async def test_grant_ends_the_older_grants_that_it_excludes(world, older_slots, 
 @on_fake_clock
 async def test_reclaim_of_a_slot_outlasts_an_outage(world, wait):
     async def grant(request):
-        return 200, request.body | {"name": "job~1", "token": 9}
+        return 200, request.body | {"name": "job~1", "token": 9, "generation": 9}
 
     world.script("/v1/leases", (200, {"leases": [{"name": "job~1", "state": "held", "holder": "me", "token": 7}]}))
     world.handlers["/v1/acquire"] = grant
@@ -327,7 +334,7 @@ async def test_release_of_an_abandoned_slot_outlasts_an_outage(world):
         return 200, {"leases": [{"name": "job~1", "state": "held", "holder": "me", "token": 7, "request_id": "old"}]}
 
     async def grant(request):
-        return 200, request.body | {"name": "job~1", "token": 9}
+        return 200, request.body | {"name": "job~1", "token": 9, "generation": 9}
 
     world.handlers = {"/v1/leases": list_and_fail, "/v1/acquire": grant}
     world.session.abandon("old", "job")

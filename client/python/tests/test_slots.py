@@ -51,7 +51,7 @@ def test_read_of_the_whole_lease_ends_a_slot_only_if_the_lease_is_free(client, n
 async def test_read_ends_the_slots_that_it_shows_to_have_ended(world, state, index, ends, in_flight):
     async def grant_slot(request):
         await asyncio.sleep(0.2)
-        return 200, request.body | {"name": "job~1", "token": 7}
+        return 200, request.body | {"name": "job~1", "token": 7, "generation": 7}
 
     world.handlers["/v1/acquire"] = grant_slot
     world.script("/v1/leases", (200, {"name": "job", "state": state, "index": index}))

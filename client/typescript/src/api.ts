@@ -38,9 +38,10 @@ export interface AcquireBody {
 function parseGrant(body: unknown, name: string, holder: string): Grant | undefined {
   const grant = fields(body);
   const [token, ttlMs, index] = [count(grant.token), count(grant.ttl_ms), count(grant.index)];
-  if (grant.name !== name || grant.holder !== holder || !token || !ttlMs) return undefined;
-  const [remainingMs, replayed] = [count(grant.remaining_ms), grant.replayed === true];
   const generation = count(grant.generation);
+  if (grant.name !== name || grant.holder !== holder) return undefined;
+  if (!token || !ttlMs || !generation) return undefined;
+  const [remainingMs, replayed] = [count(grant.remaining_ms), grant.replayed === true];
   return { name, holder, token, ttlMs, index, remainingMs, replayed, generation };
 }
 

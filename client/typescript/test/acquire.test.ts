@@ -36,6 +36,12 @@ test("a refusal names the holder and the time to retry", async (t) => {
   assert.deepEqual(world.of("requests"), [], "a plain refusal leaves nothing to look up");
 });
 
+test("a grant without a generation is refused", async (t) => {
+  const world = new World(t);
+  world.rule = (r) => (r.op === "acquire" ? { body: { ...r.body, token: 9 } } : undefined);
+  await assert.rejects(world.settle(world.client.acquire("job")), OutcomeUnknown);
+});
+
 test("a grant that ends before its first renewal is not returned", async (t) => {
   const world = new World(t);
   const renew = inTurn("renew", problem(410, "lease_lost"), problem(410, "lease_lost"));

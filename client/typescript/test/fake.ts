@@ -141,7 +141,8 @@ export class World {
     const index = ++this.#index;
     const times = { ttl_ms: body.ttl_ms ?? 10_000, remaining_ms: 1 };
     if (op === "requests") return { body: [] };
-    if (op !== "renew-many") return { body: { token: index, index, ...times, ...body } };
+    const grant = { token: index, generation: body.token ?? index, index };
+    if (op !== "renew-many") return { body: { ...grant, ...times, ...body } };
     const renewals = body.renewals as object[];
     const results = renewals.map((renewal) => ({ ...renewal, ...times, renewed: true }));
     return { body: { results, index } };

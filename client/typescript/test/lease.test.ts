@@ -186,7 +186,7 @@ test("changes of the value are sent one at a time, with the latest index", async
   const lease = await world.settle(world.client.acquire("job"));
   const renewed = { ...problem(412, "renewed"), headers: { "x-leasehold-index": "70" } };
   const { name, holder, token } = lease;
-  const changed = { body: { name, holder, token, ttl_ms: 10_000, index: 71 } };
+  const changed = { body: { name, holder, token, generation: token, ttl_ms: 10_000, index: 71 } };
   world.rule = inTurn("renew", renewed, changed);
   await world.settle(Promise.all([lease.setValue("one"), lease.setValue("two")]));
   assert.deepEqual(
@@ -222,7 +222,7 @@ for (const [order, delays] of [
     const results = [{ name, token, renewed: true, ttl_ms: 1000 }];
     const fates = [
       { body: { results, index: 30 }, delayMs: delays[0] },
-      { body: { name, holder, token, ttl_ms: 10_000, index: 20 }, delayMs: delays[1] },
+      { body: { name, holder, token, generation: token, ttl_ms: 10_000, index: 20 }, delayMs: delays[1] },
     ];
     world.rule = () => fates.shift() ?? "silence";
     await world.advance(3310);

@@ -140,8 +140,7 @@ class Acquisition:
 
     def _fits(self, body: Any) -> bool:
         return (
-            field(body, "token", 0) > 0
-            and field(body, "ttl_ms", 0) > 0
+            all(field(body, key, 0) > 0 for key in ("token", "generation", "ttl_ms"))
             and all(body.get(key) == self._body[key] for key in ("holder", "request_id"))
             and self._asks_for(field(body, "name", ""))
         )
@@ -295,6 +294,7 @@ class Acquisition:
         granted, life, sent_at = response.body, response.life, self._request.first_sent_at
         assert sent_at is not None
         name, ttl = granted["name"], min(self._options.ttl_ms, granted["ttl_ms"]) / 1000
+        generation = granted["generation"]
         wall, gain = self._cluster.link.wall, self._gain
         age = now() - sent_at + (wall.gain() - gain)
         if age > ttl / 10 or granted.get("replayed") or granted.get("remaining_ms") == 0:
@@ -309,7 +309,7 @@ class Acquisition:
         if not life == response.life == self._cluster.link.identity.life:
             grant.end(RESTORED)
         claim.apply(grant)
-        grant.request_id, grant.generation = self._id, field(granted, "generation", 0)
+        grant.request_id, grant.generation = self._id, generation
         self._session.keep(grant)
         return grant
 
