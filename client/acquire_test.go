@@ -305,8 +305,10 @@ func TestClient_RefusesAGrantWithoutAGeneration(t *testing.T) {
 		if l, err := c.Keep(t.Context(), "x", 7); l != nil || !strings.Contains(fmt.Sprint(err), "without a generation") {
 			t.Errorf("Keep returned %v and %v, want an error about the generation", l, err)
 		}
-		if l, err := c.Acquire(t.Context(), "x", AcquireOptions{}); l != nil || !strings.Contains(fmt.Sprint(err), "without a generation") {
-			t.Errorf("Acquire returned %v and %v, want an error about the generation", l, err)
+		begun := time.Now()
+		l, err := c.Acquire(t.Context(), "x", AcquireOptions{Wait: time.Minute})
+		if took := time.Since(begun); l != nil || !strings.Contains(fmt.Sprint(err), "without a generation") || took > 0 {
+			t.Errorf("Acquire returned %v and %v after %v, want an immediate error about the generation", l, err, took)
 		}
 	})
 }

@@ -222,7 +222,10 @@ for (const [order, delays] of [
     const results = [{ name, token, renewed: true, ttl_ms: 1000 }];
     const fates = [
       { body: { results, index: 30 }, delayMs: delays[0] },
-      { body: { name, holder, token, generation: token, ttl_ms: 10_000, index: 20 }, delayMs: delays[1] },
+      {
+        body: { name, holder, token, generation: token, ttl_ms: 10_000, index: 20 },
+        delayMs: delays[1],
+      },
     ];
     world.rule = () => fates.shift() ?? "silence";
     await world.advance(3310);
