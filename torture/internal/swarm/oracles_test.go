@@ -199,7 +199,7 @@ func TestLiveness_Members(t *testing.T) {
 func TestLiveness_FragileLink(t *testing.T) {
 	const limit, usualPause = 32 << 10, 110 * time.Millisecond
 	bound := Plan{}.recoveryTime()
-	catchUp := func(name string, want oracle.Name, size int, pause time.Duration) scenario {
+	catchUp := func(name string, want oracle.Name, size int, sends uint64, pause time.Duration) scenario {
 		return scenario{name, want, func(_ *testing.T, w *world, n1, n2, n3 fake) {
 			n1.view.applied, n2.view.applied, n3.machine.requestLimit = 100, 100, limit
 			shared := new(link)
@@ -207,7 +207,7 @@ func TestLiveness_FragileLink(t *testing.T) {
 				ours, theirs := net.Pipe()
 				theirs.Close()
 				c := &conn{Conn: ours, p: n1.process, peer: n3.machine, link: shared}
-				w.checkProgress(c, 1, position{index: 1 + attempt})
+				w.checkProgress(c, 1, position{index: 1 + attempt/sends})
 				_, _ = c.write(make([]byte, size)) // fails, because nobody reads
 				w.sleep(pause)
 				w.checkViews()
@@ -216,9 +216,10 @@ func TestLiveness_FragileLink(t *testing.T) {
 		}}
 	}
 	check(t, []scenario{
-		catchUp("the leader advances after each break", "", limit+1, usualPause),
-		catchUp("the leader stalls after each break", MemberBehind, limit+1, bound/2),
-		catchUp("the leader pauses although the link breaks nothing", MemberBehind, limit, usualPause),
+		catchUp("the leader advances after each break", "", limit+1, 1, usualPause),
+		catchUp("the leader repeats each request that broke", MemberBehind, limit+1, 4, usualPause),
+		catchUp("the leader stalls after each break", MemberBehind, limit+1, 1, bound/2),
+		catchUp("the leader pauses although the link breaks nothing", MemberBehind, limit, 1, usualPause),
 	})
 }
 
