@@ -40,30 +40,38 @@ func TestHostNames_OnlyKeysOrInsecurePublishACluster(t *testing.T) {
 	for name, flags := range map[string][]string{"open": nil, "insecure": {"--insecure"}, "keys": {"--keys", keys}} {
 		nodes[name] = start(t, filepath.Join(t.TempDir(), "data"), unusedAddress(t), flags...)
 	}
-	public := []string{"lab.example", "Lab.Example.:443", "localhost.example", "127.0.0.1.example", "a.internal.example", "a.xinternal"}
-	private := []string{"127.0.0.1:1", "[::1]:1", "192.0.2.1", "localhost", "LOCALHOST.:1", "host.docker.internal:1", "a.localhost", "tunnel:1"}
+	// A server that serves one group of hosts also serves the groups before it.
+	const none, machine, network, allowed, all = 0, 1, 2, 3, 4
+	groups := map[int][]string{
+		machine: {"127.0.0.1:1", "127.0.1.1", "[::1]:1", "0.0.0.0:1", "localhost", "LOCALHOST.:1", "a.localhost", "host.docker.internal:1", "host.containers.internal"},
+		network: {"192.0.2.1", "10.0.0.5:80", "[2001:db8::1]:1", "[::ffff:10.0.0.5]", "labserver:1", "xlocalhost"},
+		allowed: {"lab.example", "Lab.Example.:443"},
+		all:     {"other.example", "a.lab.example", "localhost.example", "127.0.0.1.example", "lab.cs.internal", "a.docker.internal", "other.local", "a.test"},
+	}
 	for _, c := range []struct {
-		node, gateway               string
-		servesPublic, servesPrivate bool
+		node, gateway string
+		serves        int
 	}{
-		{"open", "none", false, true},
-		{"open", "", false, true},
-		{"open", "--allow-host lab.example", false, false}, // a client of the proxy chooses its Host
-		{"open", "--allow-host lab.example --insecure", true, true},
-		{"open", "--insecure", true, true},
-		{"insecure", "none", true, true},
-		{"insecure", "", false, true},
-		{"insecure", "--allow-host lab.example", false, false},
-		{"keys", "none", true, true},
-		{"keys", "", true, true},
-		{"keys", "--allow-host lab.example", true, true},
+		{"open", "none", machine},
+		{"open", "", machine},
+		{"open", "--allow-host lab.example", none}, // a client of the proxy chooses its Host
+		{"open", "--insecure", network},
+		{"open", "--allow-host lab.example --insecure", allowed},
+		{"insecure", "none", all},
+		{"insecure", "", machine},
+		{"insecure", "--allow-host lab.example", none},
+		{"insecure", "--insecure", network},
+		{"keys", "none", all},
+		{"keys", "", all},
+		{"keys", "--allow-host lab.example", all},
 	} {
 		address, paths := nodes[c.node].address, []string{"/v1/snapshot", "/readyz"}
 		if c.gateway != "none" {
 			address = serveGateway(t, append(strings.Fields(c.gateway), "--server", address)...).address
 			paths = append(paths, "/nodes/n1/v1/snapshot")
 		}
-		expect := func(hosts []string, isServed bool) {
+		for group, hosts := range groups {
+			isServed := group <= c.serves
 			for _, host := range hosts {
 				for _, path := range paths {
 					status, body := getAs(t, address, path, host, key)
@@ -74,8 +82,6 @@ func TestHostNames_OnlyKeysOrInsecurePublishACluster(t *testing.T) {
 				}
 			}
 		}
-		expect(public, c.servesPublic)
-		expect(private, c.servesPrivate)
 	}
 }
 

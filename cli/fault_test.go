@@ -370,17 +370,17 @@ func TestFault_LabNodeDetectsADisconnectedWaiter(t *testing.T) {
 			x.fault(leader, "delay", "--delay", "50ms", "--peers", "clients", "--for", "5m")
 			x.awaitLog(leader, "FAULT begins: id=f1") // the fault begins only after the response was sent
 			start := time.Now()                       // the delay begins when the request is sent
-			send("GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
+			send("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
 			if line, err := bufio.NewReader(c).ReadString('\n'); err != nil || !strings.Contains(line, "200") || time.Since(start) < 100*time.Millisecond {
 				t.Fatalf("GET /livez returned %q, %v after %v, want 200 after at least 100 ms", line, err, time.Since(start))
 			}
 			x.fault(leader, "heal", "f1")
 		}
 		body := fmt.Sprintf(`{"name":"held","holder":"w%d","ttl_ms":60000,"wait_ms":600000}`, i)
-		send(fmt.Sprintf("POST /v1/acquire HTTP/1.1\r\nHost: n1\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
+		send(fmt.Sprintf("POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
 		n.until(t, "the request waits", func() bool { return x.status(leader).Waiters == 1 })
 		if runtime.GOOS == "linux" { // other systems do not detect a disconnect behind unread bytes
-			send("GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n") // the server does not read this while the acquire waits
+			send("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n") // the server does not read this while the acquire waits
 		}
 		c.Close()
 		n.until(t, "the waiter is gone", func() bool { return x.status(leader).Waiters == 0 })

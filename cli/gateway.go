@@ -41,7 +41,7 @@ begins with http:// or https://.`,
 			&urfave.StringFlag{Name: "bind", Value: "127.0.0.1:8100", Usage: "listen on `HOST:PORT`"},
 			&urfave.StringFlag{Name: "allow-host", Usage: "publish the cluster at the host `NAME` of this machine or a proxy; the nodes must have API keys, unless --insecure is set"},
 			&urfave.BoolFlag{Name: "allow-lab", DisableDefaultText: true, Usage: "let clients inject faults and kill nodes although --allow-host is set or --bind is not a loopback address"},
-			&urfave.BoolFlag{Name: "insecure", DisableDefaultText: true, Usage: "let --bind be reachable from other machines, although their requests and API keys are not encrypted, and publish nodes without API keys at any host name"},
+			&urfave.BoolFlag{Name: "insecure", DisableDefaultText: true, Usage: "let --bind be reachable from other machines, although their requests and API keys are not encrypted, and publish nodes without API keys at IP addresses, names without a dot, and --allow-host"},
 		),
 		Action: func(c *urfave.Context) error { return p.gateway(c, a) },
 	}
@@ -86,9 +86,11 @@ func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Confi
 	if err := noArguments(c); err != nil {
 		return cfg, err
 	}
-	if _, port, _ := net.SplitHostPort(c.String("bind")); !barePort.MatchString(port) {
+	host, port, _ := net.SplitHostPort(c.String("bind"))
+	if !barePort.MatchString(port) {
 		return cfg, usagef(c, "invalid --bind %q: must have the form HOST:PORT, such as 127.0.0.1:8100", c.String("bind"))
 	}
+	cfg.BindHost = host
 	if name := c.String("allow-host"); c.IsSet("allow-host") {
 		if !bareHostName.MatchString(name) {
 			return cfg, usagef(c, "invalid --allow-host %q: must be one host name without a scheme or a port, such as lab.example", name)

@@ -22,15 +22,27 @@ func (s *Server) checkHost(r *http.Request) error {
 	if host := r.Header.Get(browser.PublishedHeader); host != "" {
 		return fmt.Errorf("%w: this node has no API keys, so a gateway must not publish it as %s; start the nodes with --keys, or let everyone in by starting the gateway with --allow-host %[2]s --insecure", errForbidden, utf8text.Clip(host))
 	}
-	if !s.insecure {
-		if host := browser.PublicHost(r, s.hostNames); host != "" {
-			return fmt.Errorf("%w: this node has no API keys, so it does not serve the public host name %s; use its address, or start the nodes with --keys, or with --insecure if only programs use that name", errForbidden, utf8text.Clip(host))
-		}
+	host := utf8text.Clip(browser.UnknownHost(r, s.insecure, s.hostNames))
+	switch {
+	case host == "":
+		return nil
+	case !s.insecure:
+		return fmt.Errorf("%w: this node has no API keys, so it does not serve the host name %s; use its address, or start the nodes with --keys, or let everyone in by starting them with --insecure", errForbidden, host)
+	case isFromPage(r):
+		return fmt.Errorf("%w: a web page sent this request to the host name %s, which does not belong to any member; open the node by its address, or start the nodes with --keys", errForbidden, host)
 	}
-	if host := browser.ForeignHost(r, s.hostNames); host != "" {
-		return fmt.Errorf("%w: a web page sent this request to the host name %s, which does not belong to any member; open the node by its address, or start the nodes with --keys", errForbidden, utf8text.Clip(host))
-	}
-	return nil
+	return nil // a node has no --allow-host, so --insecure lets programs use any name
+}
+
+// isFromPage reports whether a browser has marked a request as coming from a page. Over plain HTTP, a browser
+// marks every write, but not a page's reads from its own origin.
+//
+// The scripts of the web UI do not count, because they are public. A browser marks the request for a script
+// but not the request for its page, which would stay blank without an explanation.
+func isFromPage(r *http.Request) bool {
+	isMarked := r.Header.Get("Sec-Fetch-Site") != "" || r.Header.Get("Origin") != ""
+	isScript := r.Method == http.MethodGet && strings.HasPrefix(r.URL.EscapedPath(), "/web/")
+	return isMarked && !isScript
 }
 
 // hostNames returns the hosts of this node and of all members.

@@ -225,9 +225,8 @@ func TestServer_Keys_RecordWhoRevoked(t *testing.T) {
 	}
 }
 
-// Without API keys, a browser request is accepted only if its Host is an IP address, localhost or a
-// node's name. This prevents DNS rebinding, in which a foreign site points its own name at the
-// node.
+// A node with --insecure serves programs at any host name, but a page only at a name that it knows. This
+// prevents writes through DNS rebinding, in which a foreign site points its own name at the node.
 func TestServer_RejectsBrowsersWithForeignHost(t *testing.T) {
 	b := newFake()
 	b.members.Members = []cluster.MemberStatus{{ID: "n2", Address: "n2.example:8001"}}

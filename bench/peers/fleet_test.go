@@ -59,9 +59,9 @@ func BenchmarkOverload(b *testing.B) {
 	}{
 		{"acquires", func() string {
 			body := fmt.Sprintf(`{"name":"flood/%d","holder":"h","ttl_ms":1000}`, serial.Add(1))
-			return fmt.Sprintf("POST /v1/acquire HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+			return fmt.Sprintf("POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
 		}},
-		{"lists", func() string { return "GET /v1/leases?limit=1000 HTTP/1.1\r\nHost: h\r\n\r\n" }},
+		{"lists", func() string { return "GET /v1/leases?limit=1000 HTTP/1.1\r\nHost: localhost\r\n\r\n" }},
 	}
 	for _, flood := range floods {
 		b.Run(flood.name, func(b *testing.B) {

@@ -1,21 +1,16 @@
 package gateway
 
 import (
-	"net"
 	"net/http"
 
 	"leasehold/httpapi/internal/browser"
-	"leasehold/internal/utf8text"
 )
 
 // This file keeps the gateway from exposing a cluster or an API key.
 
-// checkBrowser makes the checks of Host and Origin that a node would make. The nodes cannot make
-// them, because they do not know the gateway's names.
-func (g *gateway) checkBrowser(r *http.Request) error {
-	if host := browser.ForeignHost(r, func() []string { return []string{g.cfg.HostName} }); host != "" {
-		return refusef(http.StatusForbidden, "forbidden", "a web page sent this request to the host name %s; if that is the name of this machine or your proxy, start the gateway with --allow-host", utf8text.Clip(host))
-	}
+// checkOrigin makes the check of Origin that a node would make. The nodes cannot make it, because they do
+// not know the gateway's names.
+func (g *gateway) checkOrigin(r *http.Request) error {
 	if err := g.origins.Check(r); err != nil {
 		return refusef(http.StatusForbidden, "forbidden", "a web page from another origin may not change anything (%v); send the request from a program or from the web UI", err)
 	}
@@ -39,19 +34,8 @@ func (g *gateway) checkKey(r *http.Request) error {
 // publishedAs returns the name under which strangers may have sent a request, or "" if the request may reach
 // a node without API keys. The node makes that decision, because only it knows whether it has keys now.
 func (g *gateway) publishedAs(r *http.Request) string {
-	switch {
-	case g.cfg.Insecure:
-		return ""
-	case g.cfg.HostName != "": // the request's own host name proves nothing, because any client can claim localhost
-		return g.cfg.HostName
+	if g.cfg.HostName != "" && !g.cfg.Insecure {
+		return g.cfg.HostName // the request's own host name proves nothing, because any client can claim localhost
 	}
-	return browser.PublicHost(r, g.cfg.serverNames)
-}
-
-func (c Config) serverNames() (names []string) {
-	for _, address := range c.Servers {
-		host, _, _ := net.SplitHostPort(address)
-		names = append(names, host)
-	}
-	return names
+	return browser.UnknownHost(r, g.cfg.Insecure, func() []string { return []string{g.cfg.HostName, g.cfg.BindHost} })
 }

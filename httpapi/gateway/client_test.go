@@ -18,7 +18,7 @@ func (w *world) sendWithStrayByte(call, body string) net.Conn {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	_, _ = fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: gateway\r\nContent-Length: %d\r\n\r\n%s", call, len(body), body)
+	_, _ = fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", call, len(body), body)
 	synctest.Wait()
 	if _, err := fmt.Fprint(conn, "\n"); err != nil {
 		w.t.Fatal(err)

@@ -16,10 +16,10 @@ import (
 
 func TestDirectory_LeaderIsNotReplacedByItsOwnAlias(t *testing.T) {
 	withAliases := func(c *Config) {
-		c.Servers = []string{"alias-n1:8000", "alias-n2:8000", "alias-n3:8000"}
+		c.Servers = []string{"n1.localhost:8000", "n2.localhost:8000", "n3.localhost:8000"}
 		dial := c.Dial
 		c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-			return dial(ctx, network, strings.TrimPrefix(address, "alias-"))
+			return dial(ctx, network, strings.Replace(address, ".localhost", "", 1))
 		}
 	}
 	inWorld(t, options{gateway: withAliases}, func(w *world) {

@@ -55,8 +55,9 @@ type Config struct {
 	KeyRefusal error
 	// Dial connects to a node. It must give up after a few seconds.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// HostName, if set, is the name at which a proxy publishes the gateway. Browsers may use it besides IP
-	// addresses and localhost.
+	// BindHost is the host of the address on which the gateway listens, as the operator has written it.
+	BindHost string
+	// HostName, if set, is the name of the machine or the proxy that publishes the gateway.
 	HostName string
 	// Insecure lets the gateway publish nodes that have no API keys.
 	Insecure bool
@@ -107,7 +108,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(gatewayHeader, "true")
 	body, err := readBody(w, r)
 	if err == nil {
-		err = g.checkBrowser(r)
+		err = g.checkOrigin(r)
 	}
 	if err == nil {
 		err = g.checkKey(r)
@@ -193,7 +194,7 @@ func rewrite(r *http.Request, target *url.URL, body []byte, published string) {
 	if published != "" {
 		r.Header.Set(browser.PublishedHeader, published)
 	}
-	// checkBrowser has checked these headers, and a node would refuse the gateway's origin.
+	// checkOrigin has checked these headers, and a node would refuse the gateway's origin.
 	r.Header.Del("Origin")
 	r.Header.Del("Sec-Fetch-Site")
 	// Browsers send the cookies of other applications on the same host.

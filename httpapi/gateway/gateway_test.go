@@ -21,29 +21,31 @@ func TestGateway_ChecksHostAndOriginOfBrowsers(t *testing.T) {
 	}{
 		{"the web UI through a tunnel", []string{"Host", "localhost:9000", "Origin", "http://localhost:9000", "Sec-Fetch-Site", "same-origin"}, 200},
 		{"the web UI behind a proxy", []string{"Host", "Lab.Example", "Origin", "https://lab.example", "Sec-Fetch-Site", "same-origin"}, 200},
-		{"a program with any host name", []string{"Host", "gateway:8100"}, 200},
+		{"a name without a dot", []string{"Host", "gateway:8100"}, 200},
+		{"the name in the gateway's address", []string{"Host", "bound.example:8100"}, 200},
 		{"another site", []string{"Origin", "https://evil.example", "Sec-Fetch-Site", "cross-site"}, 403},
 		{"another port", []string{"Origin", "http://127.0.0.1:3000", "Sec-Fetch-Site", "same-site"}, 403},
 		{"another site in an old browser", []string{"Origin", "http://evil.example"}, 403},
 		{"DNS rebinding", []string{"Host", "evil.example:8100", "Origin", "http://evil.example:8100"}, 403},
 	}
-	inWorld(t, options{gateway: func(c *Config) { c.HostName, c.Insecure = "lab.example", true }}, func(w *world) {
+	inWorld(t, options{gateway: func(c *Config) { c.BindHost, c.HostName, c.Insecure = "bound.example", "lab.example", true }}, func(w *world) {
 		for _, tt := range tests {
 			for _, prefix := range []string{"", "/nodes/" + w.Leader().ID()} {
 				got := w.send(w.t.Context(), "PUT "+prefix+"/v1/registers/r", `{"value":"v"}`, tt.headers...)
 				w.check(tt.name, got, tt.status, "")
 			}
 		}
-		w.expect(200, `"accepted":6`, "GET /v1/registers/r", "")
+		w.expect(200, `"accepted":8`, "GET /v1/registers/r", "")
 	})
 }
 
-func TestGateway_AtAForeignHostName_ServesOnlyScriptsToAPage(t *testing.T) {
+func TestGateway_AtAnUnknownHostName_ServesOnlyTheWebUI(t *testing.T) {
 	inWorld(t, options{}, func(w *world) {
 		page := []string{"Host", "server.example:8100", "Origin", "http://server.example:8100"}
 		w.expect(200, "import", "GET /web/main.mjs", "", page...)
 		for _, call := range []string{"GET /v1/leases/main.mjs", "PUT /web/main.mjs", "POST /v1/acquire"} {
-			w.expect(403, "--allow-host", call, "", page...)
+			w.expect(403, "--allow-host server.example", call, "", page...)
+			w.expect(403, "--allow-host n1", call, "", "Host", "n1:8100") // a node's name is not the gateway's name
 		}
 	})
 }
