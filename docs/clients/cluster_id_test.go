@@ -47,7 +47,7 @@ func redirector(t *testing.T, clusterID, leader string) string {
 		if got := r.Header.Get("X-Leasehold-Cluster"); got != clusterID {
 			t.Errorf("%s is for the cluster %q, want %q", r.URL.Path, got, clusterID)
 		}
-		http.Redirect(w, r, leader+r.URL.Path, http.StatusTemporaryRedirect)
+		http.Redirect(w, r, leader+r.URL.Path+"?via=n2", http.StatusTemporaryRedirect)
 	})
 }
 

@@ -60,7 +60,7 @@ send() { # send URL UNTIL OPTION…: sends one request with curl, and sets $answ
 # the acquire, admit asks only the servers that it has found in another cluster.
 admit() {
   local base=${1%/v1/*} seen
-  [[ $cluster && $1 == */v1/acquire || $foreign == *" $base "* ]] || return 0
+  [[ $cluster && ${1%%\?*} == */v1/acquire || $foreign == *" $base "* ]] || return 0
   send "$base/livez" "$2" --include
   seen=$(sed -nE 's/^x-leasehold-cluster: *(\w+).*/\1/Ip' <<<"$answer")
   [[ $seen == "$cluster" ]] && return
