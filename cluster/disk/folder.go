@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"leasehold/internal/dirsync"
 	"leasehold/internal/oserr"
 	"leasehold/internal/replace"
 )
@@ -85,7 +86,7 @@ func (f *Folder) open() (*Stores, error) {
 		return nil, err
 	}
 	if identity.ID == "" {
-		if err := syncAncestors(f.Path); err != nil {
+		if err := dirsync.FlushAncestors(f.Path); err != nil {
 			return nil, fmt.Errorf("fsync the parent directories: %w", err)
 		}
 	}
@@ -166,7 +167,7 @@ func (f *Folder) makePrivate(name string) error {
 	if err := os.Mkdir(f.path(name), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("create %s: %w", name, cause(err))
 	}
-	return syncDir(f.Path)
+	return dirsync.Flush(f.Path)
 }
 
 // missing returns an error if raft.db is no longer the file that was opened. It ignores other
@@ -241,7 +242,7 @@ func ReplaceFile(path string, fill func(*os.File) error) error {
 	if err := replace.File(path, 0o600, fill); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return dirsync.Flush(filepath.Dir(path))
 }
 
 // cause removes the path from an error of package os, because the messages of this package already

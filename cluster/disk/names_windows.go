@@ -7,25 +7,18 @@ import (
 
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
-	"golang.org/x/sys/windows"
+
+	"leasehold/internal/dirsync"
 )
 
 // Windows differs from Unix in two ways when a file is created, renamed or deleted.
 //
-// Durability. NTFS records a change of a name in its journal, which makes the change atomic, but it
-// writes the journal later. So a new name is durable only after [syncDir], which calls FlushFileBuffers
-// on the directory. A node calls syncDir wherever it fsyncs a directory on Unix, and treats an error in
-// the same way. Microsoft specifies this flush in [MS-FSA], "Server Requests Flushing Cached Data". It
-// has not been tested with a power cut.
+// Durability. A new name is durable only after [dirsync.Flush]. A node calls that function wherever it
+// fsyncs a directory on Unix, and treats an error in the same way.
 //
 // Open files. A file cannot be deleted or replaced while it is open, unless every opener has allowed
 // that, which Go does not. raft-wal closes a segment before it deletes the segment. If the deletion
 // fails nevertheless, the next start repeats it.
-
-// openToSync opens a directory for writing, which FlushFileBuffers requires.
-func openToSync(path string) (*os.File, error) {
-	return os.OpenFile(path, os.O_WRONLY|windows.O_FILE_FLAG_BACKUP_SEMANTICS, 0)
-}
 
 // segmentFiles returns the file system for the log segments. Appends are made durable by os.File.Sync.
 // The two methods that fsync a directory are replaced, because raft-wal opens it only for reading.
@@ -39,7 +32,7 @@ func (windowsFiles) Create(dir, name string, _ uint64) (types.WritableFile, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := syncDir(dir); err != nil {
+	if err := dirsync.Flush(dir); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return file, nil
@@ -49,5 +42,5 @@ func (windowsFiles) Delete(dir, name string) error {
 	if err := os.Remove(filepath.Join(dir, name)); err != nil {
 		return err
 	}
-	return syncDir(dir)
+	return dirsync.Flush(dir)
 }

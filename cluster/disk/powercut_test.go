@@ -16,6 +16,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"leasehold/internal/dirsync"
 )
 
 // If the power fails during a write, only some of its sectors reach the disk. Whichever sectors those
@@ -54,9 +56,9 @@ func TestFolder_NewNames_AreFsynced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	durable, original := make(map[string]bool), syncDir
-	defer func() { syncDir = original }()
-	syncDir = func(dir string) error {
+	durable, original := make(map[string]bool), dirsync.Flush
+	defer func() { dirsync.Flush = original }()
+	dirsync.Flush = func(dir string) error {
 		entries, err := os.ReadDir(dir)
 		for _, e := range entries {
 			durable[filepath.Join(strings.TrimSuffix(dir, ".tmp"), e.Name())] = true // a snapshot is renamed later

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/internal/dirsync"
 	"leasehold/internal/oserr"
 )
 
@@ -49,7 +50,7 @@ func (f *Folder) settleSnapshots(record *snapshotRecord) error {
 	if err != nil || newest == nil {
 		return err
 	}
-	if err := syncDir(f.path(snapshotsDir)); err != nil { // Raft omits this on Windows.
+	if err := dirsync.Flush(f.path(snapshotsDir)); err != nil { // Raft omits this on Windows.
 		return fmt.Errorf("fsync %s: %w", snapshotsDir, cause(err))
 	}
 	f.removeOldSnapshots() // On a full disk, this makes room for the record.

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"leasehold/internal/dirsync"
 	"leasehold/internal/oserr"
 )
 
@@ -223,9 +224,9 @@ func TestRecord_PowerCutAtAnyStep_NeverRefuses(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, f *Folder, s *Stores) {
 		cuts := &powerCuts{StableStore: s.Stable, t: t, folder: f, acknowledged: 9, random: rand.New(rand.NewPCG(1, 2))}
 		s.record.stable = cuts
-		original := syncDir
-		defer func() { syncDir = original }()
-		syncDir = cuts.syncDir
+		original := dirsync.Flush
+		defer func() { dirsync.Flush = original }()
+		dirsync.Flush = cuts.syncDir
 		step := func(err error, acknowledged uint64) {
 			succeed(t, err)
 			cuts.acknowledged = acknowledged

@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"leasehold/internal/dirsync"
 	"leasehold/internal/oserr"
 )
 
@@ -211,7 +212,7 @@ func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft
 	}
 	file := &snapshotFile{sink, s.folder, s.record, filepath.Join(s.folder.path(snapshotsDir), sink.ID()+".tmp")}
 	// Raft has just created both files of the snapshot. It fsyncs their content, but not their names.
-	if err := syncDir(file.unfinished); err != nil {
+	if err := dirsync.Flush(file.unfinished); err != nil {
 		return nil, errors.Join(err, file.Cancel())
 	}
 	return file, nil
