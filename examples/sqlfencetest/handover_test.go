@@ -15,21 +15,19 @@ import (
 func TestCheck_FormerHolderWritesBetweenReadAndWrite(t *testing.T) {
 	const (
 		plain      = `SELECT n FROM counter`
-		withZero   = `SELECT coalesce((SELECT n FROM counter), 0)`
 		setCounter = `INSERT INTO counter VALUES (1, $1) ON CONFLICT (id) DO UPDATE SET n = $1`
 	)
 	onEach(t, func(t *testing.T, db database) {
 		db.mustExec(t, db.marks("").CreateTable(), `CREATE TABLE counter (id integer PRIMARY KEY, n integer)`)
 		for _, test := range []struct {
-			name, query        string
-			initial            int // 0 means that the row does not exist
-			unchecked          bool
-			wantRead, wantLate error
+			name      string
+			initial   int // 0 means that the row does not exist
+			unchecked bool
+			wantLate  error
 		}{
-			{name: "committed read", query: plain, initial: 100, wantLate: fence.ErrStale},
-			{name: "committed read of a missing row", query: withZero, wantLate: fence.ErrStale},
-			{name: "unchecked read", query: plain, initial: 100, unchecked: true},
-			{name: "read that is rolled back", query: plain, wantRead: sql.ErrNoRows},
+			{name: "committed read", initial: 100, wantLate: fence.ErrStale},
+			{name: "committed read of a missing row", wantLate: fence.ErrStale},
+			{name: "unchecked read", initial: 100, unchecked: true},
 		} {
 			t.Run(test.name, func(t *testing.T) {
 				ctx := t.Context()
@@ -55,10 +53,14 @@ func TestCheck_FormerHolderWritesBetweenReadAndWrite(t *testing.T) {
 							return err
 						}
 					}
-					return tx.QueryRowContext(ctx, test.query).Scan(&seen)
+					err := tx.QueryRowContext(ctx, plain).Scan(&seen)
+					if errors.Is(err, sql.ErrNoRows) {
+						return nil
+					}
+					return err
 				})
-				if !errors.Is(err, test.wantRead) {
-					t.Fatalf("the new holder's read returned %v, want %v", err, test.wantRead)
+				if err != nil {
+					t.Fatalf("the new holder's read returned %v, want nil", err)
 				}
 				if err := write(33, test.initial+10); !errors.Is(err, test.wantLate) {
 					t.Errorf("the former holder's write returned %v, want %v", err, test.wantLate)

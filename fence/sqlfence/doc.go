@@ -35,9 +35,7 @@
 //
 // A new holder must check its token before it reads. Otherwise the former holder can still write
 // after that read, and the new holder then overwrites the update. Only a commit stores the token, so
-// commit a transaction that only reads, too, before using its result. [InTx] rolls back if its
-// function returns any error, including [database/sql.ErrNoRows]. docs/use/fencing.md has the full
-// rule and a recipe.
+// commit a transaction that only reads, too, before using its result. docs/use/fencing.md has a recipe.
 //
 // # Isolation levels
 //

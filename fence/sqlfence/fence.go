@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -105,7 +106,7 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 		if refusal := f.compare(ctx, tx, resource, token); refusal != nil && refusal != errBehind {
 			return refusal
 		}
-		return fmt.Errorf("sqlfence: read the mark after refusing a token: %w", err)
+		return errors.New("sqlfence: the database has refused the token, but has no mark that explains the refusal")
 	}
 	return wrapRetryable(ctx, err)
 }

@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"strings"
 	"testing"
@@ -48,7 +49,6 @@ func TestCheck_TranslatesDatabaseResponses(t *testing.T) {
 		{"table locked", "", []exchange{{err: errors.New("database table is locked: fence")}}, sqlfence.ErrRetry, "locked"},
 		{"failure while reading the mark", "", []exchange{refused, {err: stateError("40001")}}, sqlfence.ErrRetry, "40001"},
 		{"broken", "", []exchange{{err: broken}}, broken, ""},
-		{"mark gone", "", []exchange{refused, refused}, sql.ErrNoRows, "read the mark"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			db, _ := play(t, append([]exchange{ok}, test.responses...)...)
@@ -162,6 +162,43 @@ func TestInTx_RetriesOnlyAfterAConflict(t *testing.T) {
 				t.Errorf("the driver received %s, want %s", got, test.calls)
 			}
 		})
+	}
+}
+
+// A program takes sql.ErrNoRows for "no data yet", and would go on to write after a check that was undone.
+func TestInTx_RolledBack_DoesNotLookLikeAMissingRow(t *testing.T) {
+	for _, missing := range []error{sql.ErrNoRows, fmt.Errorf("load the report: %w", sql.ErrNoRows), errors.Join(io.EOF, sql.ErrNoRows)} {
+		db, _ := play(t, ok)
+		err := sqlfence.InTx(t.Context(), db, nil, func(*sql.Tx) error { return missing })
+		if err == nil || errors.Is(err, sql.ErrNoRows) {
+			t.Fatalf("for %q, InTx returned %v, want an error that does not match sql.ErrNoRows", missing, err)
+		}
+		for _, want := range []string{"rolled back", "must return nil", missing.Error()} {
+			if !strings.Contains(err.Error(), want) {
+				t.Errorf("InTx returned %q, want the text %q", err, want)
+			}
+		}
+	}
+}
+
+func TestCheck_RefusalWithoutAMark_DoesNotLookLikeAMissingRow(t *testing.T) {
+	db, _ := play(t, ok, refused, refused)
+	tx, err := db.Begin()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tx.Rollback()
+	if err := sqlfence.Check(t.Context(), tx, sqlfence.SQLite, "a", 7); err == nil || errors.Is(err, sql.ErrNoRows) {
+		t.Errorf("Check returned %v, want an error that does not match sql.ErrNoRows", err)
+	}
+}
+
+// Read commits the mark before it calls its function, so a missing row is a valid result.
+func TestRead_ReturnsAMissingRow(t *testing.T) {
+	db, _ := play(t, ok, exchange{rows: [][]driver.Value{{int64(7), ""}}})
+	err := sqlfence.Fence{Dialect: sqlfence.SQLite}.Read(t.Context(), db, "a", 7, func(*sql.Tx) error { return sql.ErrNoRows })
+	if !errors.Is(err, sql.ErrNoRows) {
+		t.Errorf("Read returned %v, want sql.ErrNoRows", err)
 	}
 }
 

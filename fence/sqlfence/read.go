@@ -54,7 +54,8 @@ func (f Fence) Read(ctx context.Context, db *sql.DB, resource string, generation
 		return f.Check(ctx, tx, resource, generation)
 	}
 	for {
-		err := InTx(ctx, db, options, func(tx *sql.Tx) error {
+		// The mark is already committed when read runs, so read may return sql.ErrNoRows.
+		err := retryTx(ctx, db, options, func(tx *sql.Tx) error {
 			if err := f.compare(ctx, tx, resource, generation); err != nil {
 				return err
 			}

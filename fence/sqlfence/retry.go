@@ -70,7 +70,19 @@ const (
 //
 // InTx returns the error from do or from the database. If the connection fails during the commit,
 // the transaction may or may not have been committed.
+//
+// The error never matches [sql.ErrNoRows]. A caller would take that error for the result of a read,
+// although the rollback has undone the check that protects the read. For a missing row, do must return nil.
 func InTx(ctx context.Context, db *sql.DB, options *sql.TxOptions, do func(*sql.Tx) error) error {
+	err := retryTx(ctx, db, options, do)
+	if errors.Is(err, sql.ErrNoRows) {
+		return fmt.Errorf("sqlfence: the transaction and its checks were rolled back (%v); "+
+			"the function that is passed to InTx must return nil for a missing row", err)
+	}
+	return err
+}
+
+func retryTx(ctx context.Context, db *sql.DB, options *sql.TxOptions, do func(*sql.Tx) error) error {
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		err := attemptTx(ctx, db, options, do)
 		if !Retryable(err) {
