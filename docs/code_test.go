@@ -33,8 +33,6 @@ var pages = map[string]string{
 		var (ctx context.Context; db *sql.DB; mux *http.ServeMux; grant wire.Grant; value string; day any; token uint64)
 		var (guard *fence.Guard; getDocument, putDocument http.Handler)
 		func revise(string) string
-		func loadMark(string) (uint64, error)
-		func saveMark(string, uint64) error
 		func work(int64) string
 		func save(*sql.Tx, string) error`,
 }

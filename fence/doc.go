@@ -51,12 +51,13 @@
 // that this package says about a write also applies to such a read.
 //
 // A mark must also last as long as the data, or a restart would let the former holder write again. A
-// Guard therefore stores each new token with [Guard.SaveMark] before the read or write begins.
+// Guard therefore stores each new token before the read or write begins. [OpenGuard] returns a guard that
+// stores the marks in a directory.
 //
 // # Limitations
 //
-// Guards in different processes do not share their marks. If the data is in a database, use package
-// sqlfence, which updates the mark in the same transaction as the data.
+// All access to a resource must pass through one [Guard], and so through one process. If the data is in a
+// database, use package sqlfence, which updates the mark in the same transaction as the data.
 //
 // A write must be complete when the function or handler returns. A write that continues in another
 // goroutine, for example under an http.TimeoutHandler inside the middleware, is not protected.

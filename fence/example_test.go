@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 
 	"leasehold/fence"
 )
@@ -52,15 +53,19 @@ func ExampleGuard() {
 // the handler instead of the ServeMux, because PathValue works only after the ServeMux has matched the
 // request.
 func ExampleMiddleware() {
-	disk := map[string]uint64{} // stands for durable storage, which must be safe for concurrent use
-	start := func() http.Handler {
-		config := fence.DefaultConfig()
-		config.Resource = func(r *http.Request) string { return r.PathValue("name") }
-		config.Guard.LoadMark = func(name string) (uint64, error) { return disk[name], nil }
-		config.Guard.SaveMark = func(name string, token uint64) error {
-			disk[name] = token
-			return nil
+	dir, err := os.MkdirTemp("", "marks") // a real service uses a permanent directory
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	start := func() (http.Handler, *fence.Guard) {
+		guard, err := fence.OpenGuard(dir)
+		if err != nil {
+			panic(err)
 		}
+		config := fence.DefaultConfig()
+		config.Guard = guard
+		config.Resource = func(r *http.Request) string { return r.PathValue("name") }
 		fenced, err := fence.Middleware(config)
 		if err != nil {
 			panic(err)
@@ -71,9 +76,9 @@ func ExampleMiddleware() {
 		mux := http.NewServeMux()
 		mux.Handle("GET /documents/{name}", document)
 		mux.Handle("PUT /documents/{name}", document)
-		return mux
+		return mux, guard
 	}
-	server := start()
+	server, guard := start()
 	send := func(method, token string) {
 		r := httptest.NewRequest(method, "/documents/today", nil)
 		if token != "" {
@@ -86,7 +91,9 @@ func ExampleMiddleware() {
 
 	send("PUT", "33")
 	send("GET", "34")
-	server = start() // a restart
+	guard.Close()
+	server, guard = start() // a restart
+	defer guard.Close()
 	send("PUT", "33")
 	send("PUT", "34")
 	send("PUT", "")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 )
 
@@ -11,8 +12,13 @@ import (
 // MB if their names are 30 bytes long.
 const DefaultMaxResources = 1_000_000
 
-// Guard keeps the highest token of each resource. Set either LoadMark and SaveMark, or InMemory, and
-// change no field once the guard is in use. A Guard is safe for concurrent use and must not be copied.
+// Guard keeps the highest token of each resource. [OpenGuard] returns a guard that stores these marks in a
+// directory. For any other guard, set either LoadMark and SaveMark, or InMemory. Change no field once the
+// guard is in use. A Guard is safe for concurrent use and must not be copied.
+//
+// Only one guard at a time may use a set of stored marks. A guard remembers each mark, and does not load it
+// again for the same token, so it would accept a token that another guard has made stale. It also waits only
+// for its own older writes.
 //
 // A guard never evicts a resource. With InMemory, it would then accept any token, however old, so
 // evicting idle resources would admit exactly those writers that were paused for a long time. When
@@ -29,8 +35,10 @@ type Guard struct {
 	// MaxResources is the maximum number of resources, or 0 for [DefaultMaxResources].
 	MaxResources int
 
-	mu    sync.Mutex // guards the map and the marks in it
-	marks map[string]*mark
+	mu     sync.Mutex // guards the fields below, and the marks in the map
+	marks  map[string]*mark
+	closed bool
+	lock   *os.File // keeps other guards out of the directory of OpenGuard; nil if there is none
 }
 
 // validate returns an error unless the guard says where it keeps its marks.
@@ -39,15 +47,15 @@ func (g *Guard) validate() error {
 	case g.InMemory && (g.LoadMark != nil || g.SaveMark != nil):
 		return errors.New("fence: Guard.InMemory conflicts with LoadMark and SaveMark; unset InMemory to store the marks")
 	case !g.InMemory && (g.LoadMark == nil || g.SaveMark == nil):
-		return errors.New("fence: a restart would lose the marks; set both Guard.LoadMark and Guard.SaveMark, " +
-			"or set Guard.InMemory if a restart also loses the data")
+		return errors.New("fence: a restart would lose the marks; get the guard from fence.OpenGuard, " +
+			"set both Guard.LoadMark and Guard.SaveMark, or set Guard.InMemory if a restart also loses the data")
 	}
 	return nil
 }
 
 // Check accepts and records a token that is at least the highest token the resource has seen.
 // Otherwise it returns a [*StaleError]. It can also return [ErrToken] for token 0, [ErrFull], an
-// error that wraps the error of LoadMark or SaveMark, or an error about the guard's fields.
+// error that wraps the error of LoadMark or SaveMark, or an error about the guard itself.
 //
 // Check does not wait for older writes and guarantees nothing after it returns. Use it only if the
 // check and the write are atomic, for example because the caller holds a mutex during both.
@@ -108,6 +116,26 @@ func (g *Guard) Forget(resource string) bool {
 	return true
 }
 
+// Close makes the guard refuse all tokens, and unlocks the directory of [OpenGuard]. If a write is still in
+// progress, Close returns [ErrBusy] and leaves the directory locked, because the next guard would not wait for
+// that write. Close can then be called again.
+func (g *Guard) Close() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.closed = true
+	for resource, m := range g.marks {
+		if m.busy() {
+			return fmt.Errorf("%w: %q", ErrBusy, resource)
+		}
+	}
+	lock := g.lock
+	if lock == nil {
+		return nil
+	}
+	g.lock = nil
+	return lock.Close()
+}
+
 // admitLocked checks a token against the mark of its resource, and raises the mark to the token.
 // The mark rises only after its save has succeeded, and no token passes during that save. So the saves
 // stay in order, and every accepted token is durable. A save that fails or is interrupted may leave a
@@ -115,6 +143,9 @@ func (g *Guard) Forget(resource string) bool {
 func (g *Guard) admitLocked(ctx context.Context, resource string, token uint64) (*mark, error) {
 	if err := g.validate(); err != nil {
 		return nil, err
+	}
+	if g.closed {
+		return nil, fmt.Errorf("%w: the guard is closed", errStorage)
 	}
 	if token == 0 {
 		return nil, fmt.Errorf("%w: 0; tokens begin at 1", ErrToken)

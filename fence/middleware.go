@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"sync"
 	"time"
@@ -41,7 +42,7 @@ type Config struct {
 }
 
 // DefaultConfig returns a Config with a new guard and a MaxWait of 10 seconds. The caller must set
-// Resource, and either the guard's LoadMark and SaveMark or its InMemory.
+// Resource, and either replace the guard by the result of [OpenGuard] or say where it keeps its marks.
 func DefaultConfig() Config {
 	return Config{Guard: new(Guard), MaxWait: 10 * time.Second}
 }
@@ -87,7 +88,7 @@ func (c Config) Validate() error {
 //	428 token_required       the request has no token
 //	429 too_many_resources   the guard is full; known resources are not affected
 //	503 busy                 an older write did not finish within MaxWait; retry
-//	503 storage_failed       LoadMark or SaveMark returned an error, which is not sent; retry
+//	503 storage_failed       the mark could not be loaded or saved; log/slog gets the cause; retry
 //	500 no_resource          Config.Resource returned an empty name
 func Middleware(c Config) (func(http.Handler) http.Handler, error) {
 	if err := c.Validate(); err != nil {
@@ -111,7 +112,7 @@ func (f *fenced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	resource, token, err := f.parseRequest(r)
 	if err != nil {
-		writeProblem(w, err)
+		f.writeProblem(w, err)
 		return
 	}
 	ctx, cancel := context.WithCancelCause(withToken(r.Context(), token))
@@ -127,7 +128,7 @@ func (f *fenced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		overtake()
 	})
 	if err != nil {
-		writeProblem(w, err)
+		f.writeProblem(w, err)
 		return
 	}
 	defer leave()
@@ -154,6 +155,7 @@ func (f *fenced) enter(ctx context.Context, resource string, token uint64, cance
 	defer done()
 	leave, err = f.config.Guard.enter(ctx, resource, token, cancel)
 	if errors.Is(err, errStorage) {
+		slog.ErrorContext(ctx, "fence: refused a request", "error", err)
 		return nil, errStorage // the cause is not for the client, because it may name files or servers
 	}
 	if stale, ok := context.Cause(ctx).(*StaleError); ok && stale.Token == token && errors.Is(err, ErrBusy) {

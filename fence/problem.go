@@ -45,7 +45,7 @@ var problemTable = []struct {
 }
 
 // writeProblem sends the response for an error from fenced.parseRequest or fenced.enter.
-func writeProblem(w http.ResponseWriter, err error) {
+func (f *fenced) writeProblem(w http.ResponseWriter, err error) {
 	row := problemTable[len(problemTable)-1]
 	for _, r := range problemTable {
 		if errors.Is(err, r.is) {
@@ -56,6 +56,9 @@ func writeProblem(w http.ResponseWriter, err error) {
 	p := problem{Type: "about:blank", Title: http.StatusText(row.status), Status: row.status, Code: row.code, Detail: err.Error()}
 	if row.advice != "" {
 		p.Detail += "; " + row.advice
+	}
+	if row.is == ErrStale && f.config.ClusterID == "" { // the service cannot tell the two causes apart
+		p.Detail += ", unless the cluster is new; in that case, the service must delete the marks of the old cluster"
 	}
 	if row.code == "invalid_argument" {
 		p.Field = TokenHeader
