@@ -98,6 +98,15 @@ func timeoutOf(t *testing.T, name string) time.Duration {
 	return timeout
 }
 
+// HAProxy gives the handshakes of a health check the shorter of "inter" and "timeout connect".
+func TestProxyConfig_GivesAHealthCheckTheWholeConnectTimeout(t *testing.T) {
+	_, rest, _ := strings.Cut(proxyConfig(t), " check inter ")
+	text, _, _ := strings.Cut(rest, " ")
+	if inter, err := time.ParseDuration(text); err != nil || inter < timeoutOf(t, "connect") {
+		t.Errorf("inter is %q, want at least the %v of timeout connect", text, timeoutOf(t, "connect"))
+	}
+}
+
 // checkLongRequests checks that the proxy does not cut off waits and streams. The longest possible
 // wait is too long for a test, so it only compares "timeout server" with lease.MaxWait, and then waits
 // longer than the other timeouts.
