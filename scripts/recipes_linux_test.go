@@ -125,6 +125,17 @@ func TestRecipe_OneClusterForTheWholeRoom(t *testing.T) {
 	).expect(t, 0, `"holder":"alice"`, "<title>", `"fault":"cut"`, `"state":"dead"`, "deleted the cluster")
 }
 
+func TestRecipe_FencedJobAfterTheREADME(t *testing.T) {
+	job := recipe(t, "use/commands.md", "`exec` and `elect`", 5)
+	onMachines(t,
+		"PATH=${PATH#*:} # the README does not put leasehold into PATH",
+		"make cluster",
+		job[0],
+		"bin/leasehold register get --json jobs/disk",
+		"make wipe",
+	).expect(t, 0, `"accepted":1,"refused":0`)
+}
+
 func TestRecipe_FencedJobOnTheProtectedCluster(t *testing.T) {
 	cluster := recipe(t, "operate/security.md", "Start a protected cluster", 6)
 	job := recipe(t, "use/commands.md", "`exec` and `elect`", 5)
@@ -133,7 +144,7 @@ func TestRecipe_FencedJobOnTheProtectedCluster(t *testing.T) {
 		"cp tls/* . # in place of the installation, which needs another user",
 		strings.ReplaceAll(startNodes(cluster[0], "/var/lib/leasehold"), "/etc/leasehold/", ""),
 		"await --cacert tls/ca.pem https://10.0.0.1:8001/readyz",
-		`cd "$HOME"`, job[0], job[1],
+		`cd "$HOME"`, job[1], job[0],
 
 		// In the second run, the job's grant ends during its work, and exec has not noticed that yet.
 		`printf '%s\n' '#!/bin/sh' 'leasehold revoke --key-file "$HOME/leasehold-secrets/operator.key" --token "$LEASEHOLD_TOKEN" --reason test jobs/nightly' >bin/df`,
