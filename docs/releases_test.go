@@ -29,6 +29,14 @@ func TestPages_NameOnlyLastRelease(t *testing.T) {
 	}
 }
 
+// Each release of Go may drop a version of macOS. The variable macOS in cmd/link/internal/ld has the oldest one.
+func TestREADME_NamesTheMacOSThatItsGoNeeds(t *testing.T) {
+	const goVersion, macOS = "Go 1.27 or later", "macOS 13 or later"
+	if readme := readFile(t, "../README.md"); !strings.Contains(readme, goVersion) || !strings.Contains(readme, macOS) {
+		t.Errorf("the README must require %q together with %q; for another Go, look up both again", goVersion, macOS)
+	}
+}
+
 func readFile(t *testing.T, file string) string {
 	t.Helper()
 	text, err := os.ReadFile(file)
