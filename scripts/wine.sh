@@ -15,7 +15,7 @@ x86_64-w64-mingw32-gcc -shared -Wl,--image-base,0x180000000 scripts/wine/bcryptp
   -o "$WINEPREFIX/drive_c/windows/system32/bcryptprimitives.dll"
 
 # The skipped tests need UDP, which Go cannot use under Wine 8, or Unix's rules for open files and permissions.
-GOOS=windows GOARCH=amd64 go test -short -exec wine ./internal/process ./internal/oserr ./cluster/disk/... \
+GOOS=windows GOARCH=amd64 go test -short -exec wine ./internal/process ./internal/oserr ./cluster/disk/... ./fence \
   -skip 'Free|Reserve|TestFolder_(Missing|IsPrivate|PagesOfAnotherMachine)'
 GOOS=windows GOARCH=amd64 go build -o "$clone/bin/" .
 mkdir "$clone/scripts"
