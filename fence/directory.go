@@ -4,9 +4,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"leasehold/internal/dirsync"
@@ -14,48 +16,67 @@ import (
 
 var errLocked = errors.New("another guard is using the directory; stop its process, or share one guard within a process")
 
+// fileName matches the files that may be in a directory of marks. The last two forms belong to the system.
+var fileName = regexp.MustCompile(`^([0-9a-f]{64}(\.new)?|lock|lost\+found|\..*)$`)
+
 // OpenGuard returns a guard that stores its marks in a directory, which it creates if necessary. The
-// directory must contain nothing else, and must last as long as the data.
+// directory must last as long as the data. OpenGuard refuses a directory that contains other files, because
+// they could be marks in another format, or data that a client can overwrite.
 //
 // The guard locks the directory until [Guard.Close] is called or the process ends, even by a crash. In the
 // meantime, OpenGuard fails for that directory, because only one guard may use a set of marks.
 //
-// Each mark is a file that contains the token in decimal. The name of the file is the SHA-256 hash of the
-// resource's name in hexadecimal, so a resource can have any name on any file system.
+// Each mark is a small file that contains the token in decimal, and that is never deleted. The name of the
+// file is the SHA-256 hash of the resource's name, so a resource can have any name on any file system.
 func OpenGuard(dir string) (*Guard, error) {
-	d, lock, err := openDirectory(dir)
+	d, err := openDirectory(dir)
 	if err != nil {
 		return nil, fmt.Errorf("fence: open the marks in %q: %w", dir, err)
 	}
-	return &Guard{LoadMark: d.load, SaveMark: d.save, lock: lock}, nil
+	return &Guard{LoadMark: d.load, SaveMark: d.save, lock: d.lock}, nil
 }
 
-// directory is the path of a directory of marks. It is absolute and has no symbolic links, so that it
-// keeps leading to the directory that was locked.
-type directory string
+// directory is a locked directory of marks.
+type directory struct {
+	path string    // absolute and without symbolic links, so that it keeps leading to the locked directory
+	lock io.Closer // stays reachable, and so stays open, for as long as load or save can be called
+}
 
-func openDirectory(path string) (d directory, lock *os.File, err error) {
+func openDirectory(path string) (*directory, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return "", nil, err
+		return nil, err
 	}
-	if path, err = filepath.Abs(path); err != nil {
-		return "", nil, err
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return nil, err
 	}
 	if path, err = filepath.EvalSymlinks(path); err != nil {
-		return "", nil, err
+		return nil, err
+	}
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, entry := range entries {
+		if !fileName.MatchString(entry.Name()) {
+			return nil, fmt.Errorf("%q is not a mark of this package; the marks need a directory of their own", entry.Name())
+		}
 	}
 	if err := dirsync.FlushAncestors(path); err != nil {
-		return "", nil, err
+		return nil, err
 	}
-	lock, err = openLocked(filepath.Join(path, "lock"))
-	return directory(path), lock, err
+	lock, err := lockFile(filepath.Join(path, "lock"))
+	if err != nil {
+		return nil, err
+	}
+	return &directory{path, lock}, nil
 }
 
-func (d directory) file(resource string) string {
-	return filepath.Join(string(d), fmt.Sprintf("%x", sha256.Sum256([]byte(resource))))
+func (d *directory) file(resource string) string {
+	return filepath.Join(d.path, fmt.Sprintf("%x", sha256.Sum256([]byte(resource))))
 }
 
-func (d directory) load(resource string) (uint64, error) {
+func (d *directory) load(resource string) (uint64, error) {
 	file := d.file(resource)
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -72,7 +93,7 @@ func (d directory) load(resource string) (uint64, error) {
 }
 
 // save renames a complete file, so that a crash leaves either the old mark or the new mark.
-func (d directory) save(resource string, token uint64) error {
+func (d *directory) save(resource string, token uint64) error {
 	file := d.file(resource)
 	next, err := os.Create(file + ".new") // a crash can leave this file behind, and the next save reuses it
 	if err != nil {
@@ -85,5 +106,5 @@ func (d directory) save(resource string, token uint64) error {
 	if err := os.Rename(next.Name(), file); err != nil {
 		return err
 	}
-	return dirsync.Flush(string(d))
+	return dirsync.Flush(d.path)
 }

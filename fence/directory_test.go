@@ -102,6 +102,20 @@ func TestOpenGuard_FlushesTheDirectoryBeforeItAcceptsAToken(t *testing.T) {
 	}
 }
 
+func TestOpenGuard_RefusesADirectoryWithOtherFiles(t *testing.T) {
+	for name, isRefused := range map[string]bool{"report": true, "lock.txt": true, ".DS_Store": false, "lost+found": false} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("9"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if !isRefused {
+			openGuard(t, dir)
+		} else if _, err := fence.OpenGuard(dir); err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("beside the file %s, OpenGuard returned %v, want an error that names the file", name, err)
+		}
+	}
+}
+
 func TestOpenGuard_StaysWithItsDirectoryAfterChdir(t *testing.T) {
 	home := t.TempDir()
 	t.Chdir(home)

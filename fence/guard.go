@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"io"
 	"sync"
 )
 
@@ -38,7 +38,7 @@ type Guard struct {
 	mu     sync.Mutex // guards the fields below, and the marks in the map
 	marks  map[string]*mark
 	closed bool
-	lock   *os.File // keeps other guards out of the directory of OpenGuard; nil if there is none
+	lock   io.Closer // keeps other guards out of the directory of OpenGuard; nil if there is none
 }
 
 // validate returns an error unless the guard says where it keeps its marks.

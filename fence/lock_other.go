@@ -5,9 +5,9 @@ package fence
 import (
 	"errors"
 	"fmt"
-	"os"
+	"io"
 )
 
-func openLocked(path string) (*os.File, error) {
+func lockFile(path string) (io.Closer, error) {
 	return nil, fmt.Errorf("lock %s: %w", path, errors.ErrUnsupported)
 }

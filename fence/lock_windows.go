@@ -1,12 +1,13 @@
 package fence
 
 import (
+	"io"
 	"os"
 	"syscall"
 )
 
-// openLocked opens or creates a file that nobody else can open until it is closed or the process ends.
-func openLocked(path string) (*os.File, error) {
+// lockFile opens or creates a file that nobody else can open until it is closed or the process ends.
+func lockFile(path string) (io.Closer, error) {
 	const noSharing, sharingViolation = 0, syscall.Errno(32)
 	name, err := syscall.UTF16PtrFromString(path)
 	if err != nil {

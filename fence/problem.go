@@ -58,7 +58,7 @@ func (f *fenced) writeProblem(w http.ResponseWriter, err error) {
 		p.Detail += "; " + row.advice
 	}
 	if row.is == ErrStale && f.config.ClusterID == "" { // the service cannot tell the two causes apart
-		p.Detail += ", unless the cluster is new; in that case, the service must delete the marks of the old cluster"
+		p.Detail += ", unless the cluster is new; in that case, stop the service, delete the marks of the old cluster, and start it again"
 	}
 	if row.code == "invalid_argument" {
 		p.Field = TokenHeader

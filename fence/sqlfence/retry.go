@@ -73,11 +73,12 @@ const (
 //
 // The error never matches [sql.ErrNoRows]. A caller would take that error for the result of a read,
 // although the rollback has undone the check that protects the read. For a missing row, do must return nil.
+// If a missing row is a reason to roll back, do returns an error that does not wrap sql.ErrNoRows.
 func InTx(ctx context.Context, db *sql.DB, options *sql.TxOptions, do func(*sql.Tx) error) error {
 	err := retryTx(ctx, db, options, do)
 	if errors.Is(err, sql.ErrNoRows) {
 		return fmt.Errorf("sqlfence: the transaction and its checks were rolled back (%v); "+
-			"the function that is passed to InTx must return nil for a missing row", err)
+			"the function that is passed to InTx must return nil for a missing row, or an error that does not wrap sql.ErrNoRows", err)
 	}
 	return err
 }
