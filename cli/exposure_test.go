@@ -46,7 +46,7 @@ func TestHostNames_OnlyKeysOrInsecurePublishACluster(t *testing.T) {
 		machine: {"127.0.0.1:1", "127.0.1.1", "[::1]:1", "0.0.0.0:1", "localhost", "LOCALHOST.:1", "a.localhost", "host.docker.internal:1", "host.containers.internal"},
 		network: {"192.0.2.1", "10.0.0.5:80", "[2001:db8::1]:1", "[::ffff:10.0.0.5]", "labserver:1", "xlocalhost"},
 		allowed: {"lab.example", "Lab.Example.:443"},
-		all:     {"other.example", "a.lab.example", "localhost.example", "127.0.0.1.example", "lab.cs.internal", "a.docker.internal", "other.local", "a.test"},
+		all:     {"other.example", "a.lab.example", "localhost.example", "127.0.0.1.example", "lab.cs.internal", "a.docker.internal", "other.local", "a.test", "example."},
 	}
 	for _, c := range []struct {
 		node, gateway string

@@ -92,7 +92,7 @@ func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Confi
 	}
 	cfg.BindHost = host
 	if name := c.String("allow-host"); c.IsSet("allow-host") {
-		if !bareHostName.MatchString(name) {
+		if !bareHostName.MatchString(name) && net.ParseIP(name) == nil {
 			return cfg, usagef(c, "invalid --allow-host %q: must be one host name without a scheme or a port, such as lab.example", name)
 		}
 		cfg.HostName = name

@@ -27,7 +27,7 @@ func (s *Server) checkHost(r *http.Request) error {
 	case host == "":
 		return nil
 	case !s.insecure:
-		return fmt.Errorf("%w: this node has no API keys, so it does not serve the host name %s; use its address, or start the nodes with --keys, or let everyone in by starting them with --insecure", errForbidden, host)
+		return fmt.Errorf("%w: this node has no API keys, so it does not serve the host name %s; use its address %s, or start the nodes with --keys, or let everyone in by starting them with --insecure", errForbidden, host, s.address())
 	case isFromPage(r):
 		return fmt.Errorf("%w: a web page sent this request to the host name %s, which does not belong to any member; open the node by its address, or start the nodes with --keys", errForbidden, host)
 	}

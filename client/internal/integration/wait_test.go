@@ -27,6 +27,7 @@ func startNodes(t *testing.T, count int) (*clustertest.Cluster, *http.Transport)
 	t.Helper()
 	c := clustertest.New(t, count, clustertest.Options{ServeOn: func(n *cluster.Node, l net.Listener) io.Closer {
 		cfg := httpapi.DefaultConfig()
+		cfg.Insecure = true // some tests reach the nodes at the name of a balancer
 		cfg.Backend = n
 		s, err := httpapi.New(cfg)
 		if err != nil {

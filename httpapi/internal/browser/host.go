@@ -12,8 +12,11 @@ import (
 // value. A node without API keys refuses such a request.
 const PublishedHeader = "X-Leasehold-Published"
 
-// containerHosts are the names by which a container of Docker, Podman, Lima or minikube reaches its host.
-var containerHosts = []string{"host.docker.internal", "host.containers.internal", "host.lima.internal", "host.minikube.internal"}
+// containerHosts are the names by which a container reaches its host.
+var containerHosts = []string{
+	"host.docker.internal", "gateway.docker.internal", "host.containers.internal", "host.k3d.internal",
+	"host.lima.internal", "host.minikube.internal", "host.orb.internal", "host.rancher-desktop.internal",
+}
 
 // UnknownHost returns the host of a request if a cluster without API keys must not be served at that host.
 // Otherwise it returns "".
@@ -23,7 +26,7 @@ var containerHosts = []string{"host.docker.internal", "host.containers.internal"
 // 127.0.0.1, and the browser then lets the pages of that site read from the server.
 //
 // An insecure server is meant to be reached from other machines. It also knows all IP addresses and all
-// names without a dot, because no site on the Internet can rebind those.
+// names without a dot, because nobody can register those on the Internet.
 func UnknownHost(r *http.Request, insecure bool, ownNames func() []string) string {
 	host := (&url.URL{Host: r.Host}).Hostname()
 	name := canonical(host)
@@ -33,7 +36,7 @@ func UnknownHost(r *http.Request, insecure bool, ownNames func() []string) strin
 	case ip.IsLoopback(), ip.IsUnspecified():
 	case name == "localhost", strings.HasSuffix(name, ".localhost"):
 	case slices.Contains(containerHosts, name):
-	case insecure && (ip.IsValid() || !strings.Contains(name, ".")):
+	case insecure && (ip.IsValid() || !strings.Contains(host, ".")):
 	case slices.ContainsFunc(ownNames(), func(own string) bool { return canonical(own) == name }):
 	default:
 		return host
