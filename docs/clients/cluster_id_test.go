@@ -56,10 +56,12 @@ func TestClients_BashUsesOnlyThePinnedCluster(t *testing.T) {
 	t.Parallel()
 	own, other := startCluster(t, 1), forbiddenProxy(t, startCluster(t, 1))
 	id := own.id(t)
-	c := inPinnedBash(t, "\ufeff "+id+"\r\n", other, redirector(t, id, other), redirector(t, id, "http://"+own.address))
-	c.expectOutput(t, "ran")
-	c.expectExit(t, exitDone)
-	own.wasReleased(t, "jobs/a")
+	for _, first := range []string{other, redirector(t, id, other)} {
+		c := inPinnedBash(t, "\ufeff "+id+"\r\n", first, redirector(t, id, "http://"+own.address))
+		c.expectOutput(t, "ran")
+		c.expectExit(t, exitDone)
+		own.wasReleased(t, "jobs/a")
+	}
 }
 
 // On a slow link, a check before each renewal would use up the time of that renewal.
