@@ -235,7 +235,12 @@ func (n *fakeNode) putRegister(w http.ResponseWriter, r *http.Request) {
 	var a wire.WriteRequest
 	json.NewDecoder(r.Body).Decode(&a)
 	name := strings.TrimPrefix(r.URL.Path, "/v1/registers/")
-	res := n.apply(lease.Write{Register: name, Value: a.Value, Token: a.Token, Lease: a.Lease})
+	write := lease.Write{Register: name, Value: a.Value, Token: a.Token, Lease: a.Lease, Unfenced: a.Unfenced}
+	if err := n.table.RequireToken(write); err != nil {
+		respond(w, 428, wire.Problem{Code: "token_required", Detail: "the write has no token"})
+		return
+	}
+	res := n.apply(write)
 	reg := res.Register
 	if res.Err != nil {
 		respond(w, 412, wire.Problem{Code: "stale_token", Detail: "token is stale", HighestToken: reg.HighestToken})

@@ -158,6 +158,16 @@ func TestHold_LateWriteIsRefusedOnlyWithFencing(t *testing.T) {
 	}
 }
 
+func TestHold_Unfenced_WritesToAFencedRegister(t *testing.T) {
+	t.Parallel()
+	s := startSingleNode(t)
+	expectLine(t, s.address, "register put --token 1 n 7", exitDone, "", "")
+	expectLine(t, s.address, "register put n 0", exitError, "", "--token, or pass --unfenced")
+	if wrote := startHolder(t, s, "--count", "n", "--work", "1ms", "--unfenced", "a").until(t, timeline.Wrote); wrote.Value != "8" {
+		t.Errorf("the first write is %+v, want the value 8", wrote)
+	}
+}
+
 func (s *server) register(t *testing.T, name string) wire.Register {
 	t.Helper()
 	reg, err := s.api(t).Register(t.Context(), name, "")

@@ -31,8 +31,9 @@ deleted.`,
 
 type registerPutFlags struct {
 	*access
-	token token
-	lease string
+	token    token
+	lease    string
+	unfenced bool
 }
 
 func (p *program) registerPutCommand() *urfave.Command {
@@ -40,17 +41,18 @@ func (p *program) registerPutCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "put",
 		Usage:     "write a value to a register",
-		UsageText: "leasehold register put [--token TOKEN] [--lease LEASE] NAME VALUE",
+		UsageText: "leasehold register put [--token TOKEN [--lease LEASE] | --unfenced] NAME VALUE",
 		Description: `With --token, the write is rejected if the register has seen a higher token. With --lease as
 well, it is also rejected unless the token belongs to the current grant of that lease.
-Without these flags, the write is not fenced: nothing is checked. Exits with 1 if the write
-is rejected.
+Once a register has accepted a token, it rejects a write that has neither --token nor
+--unfenced. Exits with 1 if the write is rejected.
 
 If VALUE is "-", the value is all of standard input, including a final newline. To pass a
 value that begins with a dash, put "--" before it.`,
 		Flags: append([]urfave.Flag{
 			&urfave.GenericFlag{Name: "token", Value: &f.token, Usage: "the fencing `TOKEN` of the writer"},
 			&urfave.StringFlag{Name: "lease", Destination: &f.lease, Usage: "require that the token belongs to the current grant of `LEASE`"},
+			&urfave.BoolFlag{Name: "unfenced", Destination: &f.unfenced, Usage: "write without a token, even if the register has accepted a token"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.registerPut(c, f) },
 	}
@@ -63,6 +65,9 @@ func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 	name, value := c.Args().Get(0), c.Args().Get(1)
 	if err := asUsageError(c, lease.CheckName(name)); err != nil {
 		return err
+	}
+	if f.unfenced && (c.IsSet("token") || c.IsSet("lease")) {
+		return usagef(c, "--unfenced cannot be combined with --token or --lease")
 	}
 	if c.IsSet("lease") {
 		if !c.IsSet("token") {
@@ -82,7 +87,7 @@ func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 		return err
 	}
 	send := func(cl *client.API) (wire.Write, error) {
-		return cl.PutRegister(c.Context, name, wire.WriteRequest{Value: value, Token: uint64(f.token), Lease: f.lease})
+		return cl.PutRegister(c.Context, name, wire.WriteRequest{Value: value, Token: uint64(f.token), Lease: f.lease, Unfenced: f.unfenced})
 	}
 	err := call(p, c, f.access, send, p.printWritten)
 	if errors.Is(err, client.ErrUnknown) {

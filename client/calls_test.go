@@ -115,6 +115,16 @@ func TestAPI_PutRegister_StaleToken_IsReportedWithDetails(t *testing.T) {
 	}
 }
 
+func TestAPI_PutRegister_TokenRequired_IsNotRepeated(t *testing.T) {
+	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
+		respondJSON(w, http.StatusPreconditionRequired, wire.Problem{Status: 428, Code: "token_required"})
+	})
+	_, err := dial(t, f.URL).PutRegister(t.Context(), "config/a", wire.WriteRequest{Value: "v"})
+	if n := len(f.got()); !errors.Is(err, ErrTokenRequired) || n != 1 {
+		t.Errorf("PutRegister returned %v after %d requests, want ErrTokenRequired after 1", err, n)
+	}
+}
+
 // JSON cannot represent invalid UTF-8, so the client rejects such text without sending a request.
 func TestAPI_PutRegister_RejectsInvalidUTF8(t *testing.T) {
 	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) { respondWritten(w) })

@@ -30,6 +30,9 @@ var (
 	ErrRequestEnded = lease.ErrRequestEnded
 	// ErrStaleToken means that the register has seen a higher token, or the token is not live.
 	ErrStaleToken = lease.ErrStaleToken
+	// ErrTokenRequired means that the register has accepted a token, and that the write sets neither
+	// Token nor Unfenced.
+	ErrTokenRequired = lease.ErrTokenRequired
 )
 
 var (
@@ -76,13 +79,14 @@ const (
 // sentinels maps the error codes of the API to Go errors. It is the inverse of the server's table
 // of errors. Callers distinguish the remaining codes by [Error.Code].
 var sentinels = map[string]error{
-	"held":          lease.ErrHeld,
-	"cooling":       lease.ErrCooling,
-	"wait_timeout":  ErrWaitTimeout,
-	"not_holder":    lease.ErrNotHolder,
-	"lease_lost":    lease.ErrLost,
-	"request_ended": lease.ErrRequestEnded,
-	"stale_token":   lease.ErrStaleToken,
+	"held":           lease.ErrHeld,
+	"cooling":        lease.ErrCooling,
+	"wait_timeout":   ErrWaitTimeout,
+	"not_holder":     lease.ErrNotHolder,
+	"lease_lost":     lease.ErrLost,
+	"request_ended":  lease.ErrRequestEnded,
+	"stale_token":    lease.ErrStaleToken,
+	"token_required": lease.ErrTokenRequired,
 
 	"compacted": ErrCompacted,
 

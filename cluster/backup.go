@@ -182,8 +182,8 @@ func continueAfter(last lease.Entry, now time.Time, above uint64) (uint64, error
 }
 
 // endAllGrants prepares a restored state by applying new entries after the entry e, and returns the
-// last new entry. The entries remove all waiters, revoke all grants, make the registers refuse all
-// earlier tokens, and record node as the leader.
+// last new entry. The entries remove all waiters, revoke all grants, make the fenced registers
+// refuse all earlier tokens, and record node as the leader.
 func endAllGrants(state *lease.Table, node Peer, e lease.Entry) lease.Entry {
 	before := state.Snapshot()
 	why := "restored from the backup of " + time.UnixMilli(before.Applied.At).UTC().Format("2006-01-02 15:04")
@@ -201,7 +201,9 @@ func endAllGrants(state *lease.Table, node Peer, e lease.Entry) lease.Entry {
 		}
 	}
 	for r := range before.AllRegisters() {
-		apply(lease.Write{Register: r.Name, Value: r.Value, Token: first})
+		if state.IsFenced(r.Name) { // A token would make any other register refuse its writers, which send none.
+			apply(lease.Write{Register: r.Name, Value: r.Value, Token: first})
+		}
 	}
 	apply(lease.Lead{Node: node.ID, Address: node.Address, ClusterID: cmp.Or(before.ClusterID, replica.RandomID())})
 	return e

@@ -108,7 +108,7 @@ func (b *bulk) dropOverdue(t *lease.Table, batch []*proposal) {
 func (b *bulk) noteBatch(took time.Duration, isQueueEmpty bool) {
 	refusedAt := b.refusedAt.Load()
 	isCalm := refusedAt == nil || time.Since(*refusedAt) > responseTimeout
-	b.taken.Store(0) // A refused reclaim ends without a call of end.
+	b.taken.Store(0) // A proposal that splitBatch refuses ends without a call of end.
 	switch size := b.appended.Swap(0); {
 	case isQueueEmpty && isCalm:
 		b.limit.Store(0)

@@ -160,6 +160,11 @@ func (checks batchChecks) accept(c lease.Command) error {
 	if isConditional(c) && checks.renewed.conflicts(checks.table, c.(lease.Renew)) {
 		return errRenewalConflict
 	}
+	if write, ok := c.(lease.Write); ok {
+		if err := checks.table.RequireToken(write); err != nil {
+			return err
+		}
+	}
 	if checks.forecast != nil {
 		if err := checks.cfg.checkGrowth(checks.forecast, c); err != nil {
 			return err

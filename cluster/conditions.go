@@ -9,10 +9,10 @@ import (
 	"leasehold/lease"
 )
 
-// Two kinds of request have a condition that the log format cannot express: a reclaim that names a
-// token, and a conditional renewal. A new field would need a new level (level.go), and these
-// requests would then be refused during an upgrade. So the proposer checks these conditions and then
-// writes an ordinary entry.
+// Three kinds of request have a condition that the log format cannot express: a reclaim that names a
+// token, a write that omits its token, and a conditional renewal. A new field would need a new level
+// (level.go), and these requests would then be refused during an upgrade. So the proposer checks
+// these conditions and then writes an ordinary entry.
 //
 // # Reclaiming by token
 //
@@ -28,41 +28,85 @@ import (
 //   - All entries of this term come from the proposer, which compares only after the previous batch
 //     has ended. If an entry of that batch has an unknown outcome, this node is no longer the
 //     leader of the term.
-//   - An earlier proposal of the same batch could change the lease, so splitAtReclaim ends the
+//   - An earlier proposal of the same batch could change the lease, so splitBatch ends the
 //     batch before the reclaim in that case. That is unnecessary if the token does not match now:
 //     an old token never returns, and no client knows the token of a grant that is not applied yet.
 //   - Another leader may have changed the lease without this node's knowledge. Then this node's
 //     term has ended, so its entry is never committed, and raftfix.Shim.ApplyInTerm keeps the entry
 //     out of any later term.
+//
+// # Writes that omit their token
+//
+// A register is unfenced until it accepts a token, and fenced from then on. A write that omits its
+// token may enter the log only while its register is unfenced. The proposer checks that just before
+// it calls Raft, because the register's first token may be in flight when the write arrives:
+//
+//   - A token of an earlier term or an earlier batch is in the table or never will be, for the
+//     reasons given above. That holds even if its client has stopped waiting.
+//   - A token earlier in the same batch may be accepted, refused or never committed. So splitBatch
+//     ends the batch before the write, which is checked when that outcome is known.
+//   - A token that is queued behind the write also follows it in the log.
+//   - A deposed leader may have an outdated table. If it accepts the write, the entry is never
+//     committed. If it refuses the write, it has seen a committed token, so the refusal is correct.
 
 // splitFor is how long the proposer keeps splitting the proposals that it has taken from the queue.
 // Each split costs all other clients one commit.
 const splitFor = responseTimeout / 4
 
-// splitAtReclaim splits a batch before the first reclaim that names the current token and follows
-// another proposal for the same lease. Once splitFor has passed since the proposals were taken, it
-// refuses such reclaims instead. The first part is never empty.
-func (pr *proposer) splitAtReclaim(batch []*proposal, dequeuedAt time.Time) (first, rest []*proposal) {
-	if !slices.ContainsFunc(batch, reclaimsByToken) {
+// splitBatch splits a batch before the first proposal whose check depends on the outcome of an
+// earlier proposal. Once splitFor has passed since the proposals were taken, it refuses such
+// proposals instead. The first part is never empty.
+func (pr *proposer) splitBatch(batch []*proposal, dequeuedAt time.Time) (first, rest []*proposal) {
+	if !slices.ContainsFunc(batch, reclaimsByToken) && !slices.ContainsFunc(batch, omitsToken) {
 		return batch, nil
 	}
-	changed := make(map[string]bool)
+	changed := make(map[string]bool) // leases that the first part may change
+	fenced := make(map[string]bool)  // unfenced registers that the first part may fence
 	for i, p := range batch {
-		if p.command != nil { // A barrier has no command.
-			name := lease.ChangedBy(p.command)
-			if changed[name] && reclaimsByToken(p) && pr.commandForLog(p).(lease.Acquire).Reclaim {
-				if time.Since(dequeuedAt) < splitFor {
-					return first, batch[i:]
-				}
-				p.finish(lease.Result{}, &Unavailable{NoQuorum, fmt.Sprintf("another request for %s was in flight", name)})
-				pr.inFlight.leave()
-				continue
-			}
+		name, depends := "", false
+		switch c := p.command.(type) {
+		case nil: // a barrier
+		case lease.Write:
+			name = c.Register
+			depends = fenced[name] && c.OmitsToken()
+			fenced[name] = fenced[name] || pr.mayFence(c)
+		default:
+			name = lease.ChangedBy(c)
+			depends = changed[name] && pr.reclaimsCurrentGrant(p)
 			changed[name] = true
 		}
-		first = append(first, p)
+		switch {
+		case !depends:
+			first = append(first, p)
+		case time.Since(dequeuedAt) < splitFor:
+			return first, batch[i:]
+		default:
+			p.finish(lease.Result{}, &Unavailable{NoQuorum, fmt.Sprintf("another request for %s was in flight", name)})
+			pr.inFlight.leave()
+		}
 	}
 	return first, nil
+}
+
+func omitsToken(p *proposal) bool {
+	c, ok := p.command.(lease.Write)
+	return ok && c.OmitsToken()
+}
+
+// mayFence reports whether c could be the first write with a token that its register accepts.
+func (pr *proposer) mayFence(c lease.Write) (may bool) {
+	if c.Token == 0 {
+		return false
+	}
+	pr.node.machine.View(func(t *lease.Table) {
+		willBeRefused := c.Lease != "" && hasEnded(t, c.Lease, c.Token)
+		may = !willBeRefused && !t.IsFenced(c.Register)
+	})
+	return may
+}
+
+func (pr *proposer) reclaimsCurrentGrant(p *proposal) bool {
+	return reclaimsByToken(p) && pr.commandForLog(p).(lease.Acquire).Reclaim
 }
 
 func reclaimsByToken(p *proposal) bool {
@@ -133,16 +177,16 @@ func (renewed renewedGrants) add(c lease.Command) {
 // conflicts reports whether another renewal breaks the condition of c, so that c must stay out of
 // the log.
 func (renewed renewedGrants) conflicts(t *lease.Table, c lease.Renew) bool {
-	if hasEnded(t, c) {
+	if hasEnded(t, c.Name, c.Token) {
 		return false // The state machine refuses the renewal, with the right error.
 	}
 	return renewed[grantKey{c.Name, c.Holder, c.Token}] || checkUnrenewed(t, c) != nil
 }
 
-// hasEnded reports whether the token of c is not live now and never will be. A token is a log
-// index, so a token above the applied index may still become live.
-func hasEnded(t *lease.Table, c lease.Renew) bool {
-	return c.Token <= t.Applied().Index && t.Get(c.Name).Live(c.Token) == nil
+// hasEnded reports whether a token of the named lease is not live now and never will be. A token is
+// a log index, so a token above the applied index may still become live.
+func hasEnded(t *lease.Table, name string, token uint64) bool {
+	return token <= t.Applied().Index && t.Get(name).Live(token) == nil
 }
 
 func checkUnrenewed(t *lease.Table, c lease.Renew) error {

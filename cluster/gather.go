@@ -10,7 +10,7 @@ import (
 )
 
 // This file decides which of the queued proposals form the proposer's next batch. Usually that is
-// everything in the queue. Only waiters, groups and reclaims by token need the special cases here.
+// everything in the queue. Only waiters, groups and conditions need the special cases here.
 
 // commitDelay is how long the proposer delays a batch that only adds waiters. See takeBatch.
 const commitDelay = 2 * time.Millisecond
@@ -30,7 +30,7 @@ func (pr *proposer) batches(ctx context.Context) iter.Seq[[]*proposal] {
 			dequeuedAt := time.Now()
 			for len(rest) > 0 {
 				var batch []*proposal
-				batch, rest = pr.splitAtReclaim(rest, dequeuedAt) // Usually, rest is now empty; see conditions.go.
+				batch, rest = pr.splitBatch(rest, dequeuedAt) // Usually, rest is now empty; see conditions.go.
 				if !yield(batch) {
 					return
 				}

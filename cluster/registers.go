@@ -9,6 +9,8 @@ import (
 
 // Write writes to a register, a small stored value that is protected by fencing tokens. Unlike the
 // other writes, Write is not idempotent: a retry overwrites what other clients have written since.
+// If c omits its token and the register has accepted a token, the error wraps
+// [lease.ErrTokenRequired]; the proposer checks that (conditions.go).
 func (n *Node) Write(ctx context.Context, c lease.Write) (Outcome, error) {
 	if err := c.Check(); err != nil {
 		return Outcome{}, err

@@ -56,7 +56,7 @@ func TestNode_Write_RefusesTheReplacedHolder(t *testing.T) {
 		if _, err = n.Write(ctx, write("config", "too late", old.Token, "")); !errors.Is(err, lease.ErrStaleToken) {
 			t.Errorf("a write with an older token returned %v, want ErrStaleToken", err)
 		}
-		mustWrite(t, n, write("config", "by nobody", 0, "")) // Fencing does not check a write without a token.
+		mustWrite(t, n, lease.Write{Register: "config", Value: "by nobody", Unfenced: true})
 
 		reg, read, err := n.Register(ctx, "config", cluster.Linearizable)
 		if err != nil || reg == nil {
@@ -285,7 +285,8 @@ func (w *registerWriters) randomWrite(random *rand.Rand) lease.Write {
 	latest := w.guard.Load()
 	c := write("a", fmt.Sprint(random.Uint64()), 0, "")
 	switch kind := random.IntN(10); {
-	case kind == 0: // not fenced
+	case kind == 0:
+		c.Unfenced = true
 	case kind < 4 && latest > 0:
 		c.Token, c.Lease = latest, "guard"
 	case kind == 4 && latest > 1:
@@ -302,6 +303,7 @@ func (w *registerWriters) try(c lease.Write) (settled bool) {
 	var refused *cluster.Refusal
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	c.Unfenced = false // The log does not store this field.
 	switch {
 	case err == nil:
 		w.results = append(w.results, writeResult{c, out.Result.Entry.Index, true})

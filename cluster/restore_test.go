@@ -110,8 +110,8 @@ func (p *restoreModel) restore() {
 }
 
 // checkRestoredState checks that no lease has a holder or a waiter, that each grant in the backup
-// has ended with the restore as its reason, and that registers keep their values and refuse all old
-// tokens.
+// has ended with the restore as its reason, that registers keep their values, and that fenced
+// registers refuse all old tokens.
 func (p *restoreModel) checkRestoredState(before *lease.Snapshot) {
 	p.t.Helper()
 	if p.table.Waiters() != 0 || p.table.ClusterID() != "c1" {
@@ -126,7 +126,7 @@ func (p *restoreModel) checkRestoredState(before *lease.Snapshot) {
 		}
 	}
 	for was := range before.AllRegisters() {
-		if r := p.table.Register(was.Name); r.Value != was.Value || r.HighestToken <= p.highest {
+		if r := p.table.Register(was.Name); r.Value != was.Value || was.HighestToken != 0 && r.HighestToken <= p.highest {
 			p.t.Fatalf("register %s has the value %q and the highest token %d; want %q and a token above %d", r.Name, r.Value, r.HighestToken, was.Value, p.highest)
 		}
 	}

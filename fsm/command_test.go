@@ -37,6 +37,9 @@ var anyCommand = rapid.Custom(func(t *rapid.T) lease.Command {
 	case lease.Renew:
 		c.UnrenewedSince = nil // The leader checks the condition, and does not store it.
 		return c
+	case lease.Write:
+		c.Unfenced = false // The leader checks for a missing token, and does not store the field.
+		return c
 	case lease.RenewMany:
 		c.Renewals = append([]lease.Renewal(nil), c.Renewals...) // An empty list is decoded as nil.
 		return c

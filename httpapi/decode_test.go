@@ -68,7 +68,7 @@ func FuzzDecode(f *testing.F) {
 		w, errW := decode.Write("a", body)
 		var ww wire.WriteRequest
 		if checkDecoded(t, body, errW, &ww) {
-			want := lease.Write{Register: "a", Value: ww.Value, Token: ww.Token, Lease: ww.Lease}
+			want := lease.Write{Register: "a", Value: ww.Value, Token: ww.Token, Lease: ww.Lease, Unfenced: ww.Unfenced}
 			if w != want || w.Check() != nil {
 				t.Errorf("%q: got %+v, want %+v", body, w, want)
 			}

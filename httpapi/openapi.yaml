@@ -376,8 +376,8 @@ paths:
       summary: Write to a register.
       description: >-
         A write with a `token` is accepted only if that token is at least as high as the token of every accepted write.
-        If the write also names a `lease`, the token must belong to the live grant of that lease. A write with neither
-        field is always accepted, and its response has `fenced: false`. A write is not idempotent: a retry writes a
+        If the write also names a `lease`, the token must belong to the live grant of that lease. Once a register has
+        accepted a token, a write without a token needs `unfenced: true`. A write is not idempotent: a retry writes a
         second time. A write without `lease` gets 400 if its token is higher than the last index of the log, because the
         register would otherwise refuse every real token from then on.
       parameters:
@@ -404,6 +404,7 @@ paths:
         '408': {$ref: '#/components/responses/SlowBody'}
         '412': {$ref: '#/components/responses/StaleToken'}
         '413': {$ref: '#/components/responses/LargeBody'}
+        '428': {$ref: '#/components/responses/TokenRequired'}
         '429': {$ref: '#/components/responses/TooManyRegisters'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/WriteUnavailable'}
@@ -1339,6 +1340,16 @@ components:
                 {"type":"about:blank","title":"Precondition Failed","status":412,"code":"stale_token",
                  "detail":"token is stale: token 24 came after token 25 had been seen; nothing was written, and the register will never accept this token because it has accepted a higher token",
                  "highest_token":25}
+    TokenRequired:
+      description: >-
+        The request had no effect. The register has accepted a token, and the write has neither `token` nor
+        `unfenced: true`. The register does not record this write.
+      headers: *commonHeaders
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+            properties: {status: {const: 428}, code: {enum: [token_required]}}
     Renewed:
       description: >-
         The request had no effect. The grant was renewed at `index`, which is after the index in `X-Leasehold-Unrenewed-Since`.
@@ -1687,7 +1698,14 @@ components:
         value: {$ref: '#/components/schemas/Value'}
         token: {$ref: '#/components/schemas/Token'}
         lease: {$ref: '#/components/schemas/NameOrSlot', description: The lease whose live grant must have this token. Requires `token`.}
+        unfenced:
+          type: boolean
+          default: false
+          description: >-
+            True if the write has no token on purpose. The register then accepts the write without a check, and keeps
+            its highest token. A write with `token` or `lease` must not set this field to true.
       dependentRequired: {lease: [token]}
+      dependentSchemas: {token: {properties: {unfenced: {const: false}}}}
 
     # Responses.
     Grant:
@@ -2335,6 +2353,7 @@ components:
         - {const: stale_token, description: The register refuses the token. Stop writing.}
         - {const: renewed, description: A later renewal has been applied. Retry only if this renewal is still needed.}
         - {const: body_too_large, description: The body exceeds the size limit. Send a smaller body.}
+        - {const: token_required, description: 'The register has accepted a token. Send a token, or set unfenced to true.'}
         - {const: other_cluster, description: The node belongs to another cluster. Send the request to a node of the intended cluster.}
         - {const: too_many_leases, description: The server has reached its limit of leases. Retry later.}
         - {const: too_many_waiters, description: The queue is full. Retry later.}

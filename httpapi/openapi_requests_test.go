@@ -131,7 +131,7 @@ func calls(n int) string {
 func bodiesOf(f strictjson.Fields, kind faults.Kind) (bodies []string) {
 	good := map[string]string{"id": `"n2"`, "to": `"n2"`, "name": `"jobs/a"`, "lease": `"jobs/a"`, "holder": `"h"`, "request_id": `"r"`, "value": `"v"`, "reason": `"r"`, "level": `"debug"`, "reclaim": `true`, "reclaim_token": `7`, "renewals": renewals(2), "calls": calls(2)}
 	maps.Copy(good, map[string]string{"fault": fmt.Sprintf("%q", kind), "peers": `["n2"]`, "direction": `"in"`, "path": `"/v1/acquire"`, "shift_ms": `-1000`})
-	maps.Copy(good, map[string]string{"node": `"n2"`, "action": `"kill"`})
+	maps.Copy(good, map[string]string{"node": `"n2"`, "action": `"kill"`, "unfenced": `false`})
 	values := []string{
 		`null`, `true`, `false`, `[]`, `{}`, `""`, `"a"`, `"a b"`, `" "`, `"é"`, `"a/b"`, `"a//b"`, `"/a"`, `"a/"`, `"."`, `".."`, `"..."`, `"a/../b"`, `"..a"`, `"a.."`,
 		`"a.b_c:d@e=f+g-h"`, `"a\u0000"`, `"a\nb"`, `"\u200b"`, `"\u00a0"`, `"😀"`, `"~"`, `"a~"`, `"a~0"`, `"a~01"`, `"a/b~1"`, `"a/~1"`, `"..~1"`, `"a~1024"`, `"a~1025"`, `"a~+1"`, `"a~1~1"`, `"a~1/b"`, `"\\"`, `"%"`, `"1000"`, `-1`, `0`, `1`, `1.5`, `1000`, `18446744073709551616`,

@@ -150,7 +150,7 @@ func boundMismatches(d *document, where, name string, schema map[string]any) (mi
 		check("type", "integer")
 		check("minimum", i.Min)
 		check("maximum", i.Max)
-	case name == "reclaim":
+	case name == "reclaim", name == "unfenced":
 		check("type", "boolean")
 	case name == "shift_ms":
 		check("type", "integer")

@@ -193,7 +193,7 @@ func TestProblemTable_EachRowIsReachable(t *testing.T) {
 		&revokeError{lease.ErrLost}, &removeError{&cluster.Unknown{Cause: lease.ErrLost}}, &cluster.LimitError{Code: cluster.TooManyRegisters}, &cluster.LimitError{Code: cluster.NotUpgraded},
 		&writeError{&cluster.LimitError{Code: wire.CodeQuotaExceeded}},
 		&writeError{refusal(nil, nil, lease.Event{Cause: lease.ErrStaleToken, Detail: "x"})},
-		&compactedError{}, &otherClusterError{}, errNotListed, &cluster.RenewedError{},
+		&compactedError{}, &otherClusterError{}, errNotListed, &cluster.RenewedError{}, lease.ErrTokenRequired,
 		lease.ErrCooling, cluster.ErrWaitTimeout,
 		&cluster.Queued{Err: &cluster.Unavailable{}}, &cluster.Unsafe{}, control.ErrFailed,
 		&strictjson.FieldError{Field: "token", Detail: "is missing"},

@@ -118,6 +118,10 @@ func TestServer_PutRegister_Errors(t *testing.T) {
 			want: wire.Problem{Code: "stale_token", HighestToken: 12},
 			says: []string{"no such grant", "token 99"}, index: "20",
 		},
+		{
+			err: lease.ErrTokenRequired, status: 428,
+			want: wire.Problem{Code: "token_required"}, says: []string{"nothing was written", "send the token", "set unfenced to true"}, index: "40",
+		},
 		{ // a retry would write a second time
 			err: &cluster.Unknown{Cause: errors.New("leadership lost")}, status: 504,
 			want: wire.Problem{Code: "outcome_unknown"}, says: []string{"leadership lost", "read the register", "would write a second time"}, index: "40",
@@ -236,6 +240,10 @@ func TestServer_RejectsInvalidRegisterAndRevokeRequests(t *testing.T) {
 		{put, `{}`, "value", "missing"},
 		{put, `{"token":1}`, "value", "missing"},
 		{put, `{"value":"v","lease":"a"}`, "token", "missing"}, // a missing token is not treated as 0
+		{put, `{"value":"v","token":1,"unfenced":true}`, "unfenced", "has a token"},
+		{put, `{"value":"v","lease":"a","unfenced":true}`, "unfenced", "names a lease"},
+		{put, `{"value":"v","unfenced":"true"}`, "unfenced", "must be"},
+		{put, `{"value":"v","unfenced":null}`, "unfenced", "null"},
 		{put, `{"value":"v","value":"w"}`, "value", "twice"},
 		{put, `{"Value":"v"}`, "Value", "did you mean"},
 		{put, `{"name":"a","value":"v"}`, "name", "not a field"},

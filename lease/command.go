@@ -183,11 +183,19 @@ type Write struct {
 	// Lease, if not empty, names a lease. The write is then refused unless Token is the live token
 	// of that lease.
 	Lease string
+	// Unfenced says that the write has no token on purpose. The field is not stored in the log, and
+	// applying a write ignores it: the leader calls [Table.RequireToken] before it proposes the write.
+	Unfenced bool
 }
+
+// OmitsToken reports whether c has no token and does not say that this is intended.
+func (c Write) OmitsToken() bool { return c.Token == 0 && !c.Unfenced }
 
 // Check returns a *[FieldError] for the first invalid field, or nil.
 func (c Write) Check() error {
 	switch {
+	case c.Unfenced && (c.Token != 0 || c.Lease != ""):
+		return &FieldError{"unfenced", "must not be true in a write that has a token or names a lease"}
 	case c.Lease == "":
 		return cmp.Or(CheckName(c.Register), CheckValue(c.Value))
 	case c.Token == 0:

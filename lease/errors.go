@@ -37,6 +37,9 @@ var (
 	ErrNotReady   = errors.New("no slot is free for a waiter")
 )
 
+// ErrTokenRequired is the refusal of [Table.RequireToken]. The refused write has no log entry.
+var ErrTokenRequired = errors.New("token is missing")
+
 // FieldError reports an invalid field in a request.
 type FieldError struct {
 	Field  string // name of the field in the HTTP API

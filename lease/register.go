@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"fmt"
 	"iter"
 	"slices"
 
@@ -107,6 +108,22 @@ func (t *Table) RefuseFirstWrite(c Write) (r Result, refused bool) {
 	r = c.outcome(t, Entry{Index: t.applied.Index + 1})
 	r.Entry, r.Register = t.applied, &Register{Name: c.Register}
 	return r, r.Err != nil
+}
+
+// RequireToken returns an error that wraps [ErrTokenRequired] if c omits its token, and its register
+// has accepted a token. The leader keeps such a write out of the log. The table cannot refuse the
+// write when it applies it, since old logs must replay to the same state.
+func (t *Table) RequireToken(c Write) error {
+	if c.OmitsToken() && t.IsFenced(c.Register) {
+		return fmt.Errorf("%w: register %s has accepted a token before", ErrTokenRequired, c.Register)
+	}
+	return nil
+}
+
+// IsFenced reports whether the named register has accepted a token. A fenced register stays fenced.
+func (t *Table) IsFenced(register string) bool {
+	reg := t.Register(register)
+	return reg != nil && reg.HighestToken != 0
 }
 
 func (t *Table) putRegister(reg *Register) {

@@ -416,3 +416,18 @@ func TestServer_FromOutsideTheBubbleFailsTheTest(t *testing.T) {
 		t.Errorf("the failure is %q, want the advice to call NewServer inside the bubble", test.failure)
 	}
 }
+
+func TestServer_FencedRegisterRequiresAToken(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *clienttest.Server) {
+		c := s.Client("alice")
+		if _, err := acquire(t, c, "a", client.AcquireOptions{}).Write(t.Context(), "r", "fenced"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.API().PutRegister(t.Context(), "r", wire.WriteRequest{}); !errors.Is(err, client.ErrTokenRequired) {
+			t.Errorf("a write without a token returned %v, want ErrTokenRequired", err)
+		}
+		if w, err := c.API().PutRegister(t.Context(), "r", wire.WriteRequest{Unfenced: true}); err != nil || w.HighestToken == 0 {
+			t.Errorf("an unfenced write returned %+v, %v; want it accepted, and the highest token kept", w, err)
+		}
+	})
+}

@@ -133,6 +133,10 @@ func (n *node) putRegister(_ call, cmd lease.Write) (any, error) {
 	if cmd.Lease == "" && cmd.Token > n.index() {
 		return nil, invalid("token", "is %d, but no grant has such a token: a token is a log index, and the log ends at index %d", cmd.Token, n.index())
 	}
+	if err := n.table.RequireToken(cmd); err != nil {
+		return nil, newProblem(http.StatusPreconditionRequired, "token_required",
+			"%v; nothing was written, so send the token of your grant, or set unfenced to true to overwrite the value without a check", err)
+	}
 	r, refused := n.table.RefuseFirstWrite(cmd)
 	if !refused {
 		r = n.apply(cmd)

@@ -6,6 +6,9 @@ type WriteRequest struct {
 	Value string `json:"value"`
 	Token uint64 `json:"token,omitempty"`
 	Lease string `json:"lease,omitempty"`
+	// Unfenced says that the write has no token on purpose, so that even a register that has accepted
+	// a token takes it. It must not be combined with Token or Lease.
+	Unfenced bool `json:"unfenced,omitzero"`
 }
 
 // Write is the response to a write that the register has accepted.

@@ -143,7 +143,7 @@ func (h *holder) round(ctx context.Context) error {
 	time.Sleep(h.config.Work)
 
 	value = strconv.FormatUint(count+1, 10)
-	write := wire.WriteRequest{Value: value}
+	write := wire.WriteRequest{Value: value, Unfenced: h.config.Unfenced}
 	if !h.config.Unfenced {
 		write.Token, write.Lease = h.lease.Token(), h.lease.Name()
 	}

@@ -68,6 +68,7 @@ func (g *callGenerator) next() apiCall {
 		return postCall("/v1/batch", g.batch())
 	case 8, 9:
 		write := wire.WriteRequest{Value: g.value(), Token: pickOne(g, 0, grant.Token, grant.Token, 1e9), Lease: pickOne(g, "", grant.Name)}
+		write.Unfenced = pickOne(g, false, false, write.Token == 0)
 		return putCall(g.register(), write)
 	case 10:
 		return getCall("/v1/registers/" + g.register() + "?consistency=" + consistency)
@@ -209,6 +210,7 @@ func invalidCalls() []apiCall {
 		putCall("x!", wire.WriteRequest{}),
 		putCall("x", wire.WriteRequest{Value: long}),
 		putCall("x", wire.WriteRequest{Lease: "x"}),
+		putCall("x", wire.WriteRequest{Token: 1, Unfenced: true}),
 		putCall("x", wire.WriteRequest{Lease: "a b", Token: 1}),
 		getCall("/v1/registers/x!"),
 		getCall("/v1/leases/"),

@@ -60,7 +60,7 @@ func TestClienttest_AgreesWithRealNode(t *testing.T) {
 			}
 		})
 	}
-	for _, want := range strings.Fields(`held cooling wait_timeout not_holder lease_lost request_ended stale_token
+	for _, want := range strings.Fields(`held cooling wait_timeout not_holder lease_lost request_ended stale_token token_required
 		renewed invalid_argument outcome_unknown event:leader event:granted event:renewed event:released event:expired
 		event:reclaimed event:revoked event:queued event:abandoned event:cooling event:reopened event:written event:refused`) {
 		if !seen[want] {

@@ -35,7 +35,7 @@ var (
 	RenewFields   = strictjson.Fields{Names: []string{"name", "holder", "token", "ttl_ms", "value"}, Required: 3}
 	ReleaseFields = strictjson.Fields{Names: []string{"name", "holder", "token"}, Required: 3}
 	RevokeFields  = strictjson.Fields{Names: []string{"name", "token", "reason"}, Required: 3}
-	WriteFields   = strictjson.Fields{Names: []string{"value", "token", "lease"}, Required: 1}
+	WriteFields   = strictjson.Fields{Names: []string{"value", "token", "lease", "unfenced"}, Required: 1}
 )
 
 // Acquire reads the body of an acquire. RequestID is empty if the body has no request_id.
@@ -148,13 +148,15 @@ func Write(register string, body []byte) (lease.Write, error) {
 			cmd.Token, err = r.Uint(AnyToken)
 		case "lease":
 			cmd.Lease, err = checkedString(r, lease.CheckNameOrSlot)
+		case "unfenced":
+			cmd.Unfenced, err = r.Bool()
 		}
 		return err
 	})
 	if err != nil {
 		return cmd, err
 	}
-	return cmd, cmd.Check() // a write that names a lease must also have a token
+	return cmd, cmd.Check() // checks that token, lease and unfenced fit together
 }
 
 // checkedString reads a string and validates it with check, a function of package lease.
