@@ -107,8 +107,8 @@ if ! protected; then
   bob_waits
   reveal "The leader expired alice's grant after its TTL, but by her calculation she has an hour left. She" \
     "continues to work, and without fencing tokens she overwrites bob's data:"
-  showing "value verdict" "$binary" register put --json site "by bob"
-  showing "value verdict" "$binary" register put --json site "by alice"
+  showing "value verdict" "$binary" register put --json --unfenced site "by bob"
+  showing "value verdict" "$binary" register put --json --unfenced site "by alice"
   expect "the outcome of alice's write" accepted "$(got verdict)"
   evidence "writes over those of the holder" $(($(got accepted) - 1))
   end_lab "A deadline that mixes the clocks of two machines is wrong whenever those clocks disagree."

@@ -36,7 +36,7 @@ func count(ctx context.Context, w *Worker) error {
 		from := w.cfg.Log.Now()
 		for range 1 + w.rand.IntN(3) {
 			w.addOne(ctx, fencedCounter, wire.WriteRequest{Token: g.Token, Lease: name}, ttl)
-			w.addOne(ctx, unfencedCounter, wire.WriteRequest{}, ttl)
+			w.addOne(ctx, unfencedCounter, wire.WriteRequest{Unfenced: true}, ttl)
 			_, _ = w.api.PutRegister(ctx, notes, wire.WriteRequest{Value: w.id, Token: g.Token})
 		}
 		w.recordBelief(name, g.Token, from)

@@ -190,7 +190,7 @@ export class Client {
   async #write(value) {
     const { api, subject, sendsTokens } = this.#environment;
     const { token } = this.now;
-    const body = { value: String(value), ...(sendsTokens() && { token }) };
+    const body = { value: String(value), ...(sendsTokens() ? { token } : { unfenced: true }) };
     /** @returns {Promise<Result<{index: number}>>} */
     const send = () => api.requestLeader(`/v1/registers/${subject.register}`, { method: 'PUT', body, timeout: requestTimeout });
     let result = await send();

@@ -3,14 +3,14 @@ import { test } from 'node:test';
 import { Client } from '../net/fencingclient.mjs';
 
 /** Starts a client whose requests stay in flight until the test responds to them. Timers are simulated. */
-function startClient(t) {
+function startClient(t, sendsTokens = true) {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const pending = [];
   const requestLeader = (path, { body, signal }) => new Promise((resolve) => {
     pending.push({ path, body, resolve });
     signal?.addEventListener('abort', () => resolve({ ok: false, status: 0, body: {} }));
   });
-  const client = new Client('alice', { api: { requestLeader }, subject: { lease: 'l', register: 'r' }, sendsTokens: () => true, mayWait: () => true });
+  const client = new Client('alice', { api: { requestLeader }, subject: { lease: 'l', register: 'r' }, sendsTokens: () => sendsTokens, mayWait: () => true });
   client.start();
 
   async function passTime() {
@@ -55,6 +55,13 @@ for (const inFlight of ['a write', 'a renewal']) {
     assert.equal(client.now.state, 'idle');
   });
 }
+
+test('a holder that sends no tokens says that its writes are unfenced', async (t) => {
+  const { expect } = startClient(t, false);
+  (await expect('/v1/acquire')).respond(grant);
+  (await expect('/v1/registers/r')).respond({ value: '7' });
+  assert.deepEqual((await expect('/v1/registers/r')).body, { value: '8', unfenced: true });
+});
 
 test('a waiter repeats its request with the same ID after a failover', async (t) => {
   const { expect } = startClient(t);
