@@ -101,6 +101,16 @@ func (v *validity) untilOverdue(now instant) time.Duration {
 // gain returns what the wall clock has gained since the latest confirmed request; see suspend.go.
 func (v *validity) gain(now instant) time.Duration { return now.gained - v.confirmed.gained }
 
+// decisiveJump returns the presumed suspensions that count toward the deadline, or 0 if the deadline has
+// passed even without them.
+func (v *validity) decisiveJump(now instant) time.Duration {
+	from, _ := v.basis()
+	if jump := now.presumed - from.presumed; v.untilDeadline(now)+jump > 0 {
+		return jump
+	}
+	return 0
+}
+
 func earlier(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return a

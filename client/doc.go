@@ -65,9 +65,9 @@
 // 5 %. If time synchronization may change the rate of a clock by more than that (slewing), set
 // [AcquireOptions.LockDelay], which delays the next grant after an expiry.
 //
-// On Linux, the time for which the machine is suspended counts toward the deadline. On every system, a
-// lease whose renewal is overdue only by the wall clock is uncertain until the next renewal is confirmed.
-// Setting the wall clock never ends a lease.
+// The time for which the machine is suspended counts toward the deadline. A single forward jump of the
+// wall clock by more than 5 s counts as a suspension, so setting the clock forward can end a lease.
+// Smaller steps only bring the next renewal forward, and can make the lease uncertain until then.
 //
 // A process can be paused between checking its lease and acting on it. So send [Lease.Token] with every
 // read and write, and let the resource that the lease protects refuse older tokens. Package fence does

@@ -266,10 +266,7 @@ func isLoss(err error) (*Error, bool) {
 }
 
 // expire ends a lease whose deadline has passed.
-func (l *Lease) expire() {
-	s := l.load()
-	l.end(lostByTimeout(l.name, l.token, l.client.clock.now().since(s.validity.confirmed), s.renewError))
-}
+func (l *Lease) expire() { l.end(l.lostByTimeout()) }
 
 // end ends the lease, unless it has ended already.
 func (l *Lease) end(why error) {
@@ -447,13 +444,16 @@ func lostByServer(name string, token uint64, cause *Error) *LostError {
 	return &LostError{Name: name, Token: token, How: cause.How, Index: cause.Index, Detail: cause.Detail, Cause: cause}
 }
 
-// lostByTimeout returns the error for a lease whose deadline has passed. ago is the time since the
-// latest confirmed request was sent.
-func lostByTimeout(name string, token uint64, ago time.Duration, cause error) *LostError {
-	e := &LostError{Name: name, Token: token, Cause: cause}
-	e.Detail = fmt.Sprintf("no renewal was confirmed for %v", ago.Round(time.Millisecond))
-	if cause != nil {
-		e.Detail += "; the last attempt failed: " + cause.Error()
+// lostByTimeout returns the error for a lease whose deadline has passed.
+func (l *Lease) lostByTimeout() *LostError {
+	s, now := l.load(), l.client.clock.now()
+	e := &LostError{Name: l.name, Token: l.token, Cause: s.renewError}
+	e.Detail = fmt.Sprintf("no renewal was confirmed for %v", now.since(s.validity.confirmed).Round(time.Millisecond))
+	if jump := s.validity.decisiveJump(now); jump > 0 {
+		e.Detail += fmt.Sprintf(", including %v for a jump of the wall clock (the machine was suspended, or its clock was set)", jump.Round(time.Millisecond))
+	}
+	if e.Cause != nil {
+		e.Detail += "; the last attempt failed: " + e.Cause.Error()
 	}
 	return e
 }

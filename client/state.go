@@ -15,8 +15,8 @@ const (
 	Held State = iota
 	// Uncertain gives the same guarantee as Held, but a renewal is overdue. The lease will be lost
 	// soon unless a renewal is confirmed, so do not start new work. A lease is also Uncertain if its
-	// renewal is overdue only by the wall clock. The machine may then have been suspended, and the grant
-	// may have expired.
+	// renewal is overdue only by steps of the wall clock of up to 5 s each. If those steps were short
+	// suspensions of the machine, the grant may have expired.
 	Uncertain
 	// Lost means that the lease is permanently lost. Stop the work that it protects. Either the deadline
 	// has passed, or a renewal, a read, a list, an event or another acquire has shown that the grant has

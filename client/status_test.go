@@ -159,12 +159,12 @@ func TestLease_CheckThatIsOvertaken_UsesTheNewStatus(t *testing.T) {
 // The lease becomes uncertain, and a reader sees that, while a renewal is about to replace the status.
 func TestLease_Changed_ReportsAStateThatAroseDuringAnUpdate(t *testing.T) {
 	onLaptop(t, "laptop", false, func(t *testing.T, m *laptop) {
-		l := newLease(m.Client, t.Context(), granted{}.Grant, time.Minute, m.clock.now())
+		l := newLease(m.Client, t.Context(), granted{}.Grant, DefaultTTL, m.clock.now())
 		defer l.Drop()
 		changed, afterGain := l.Changed(), m.clock.now()
-		afterGain.gained += time.Hour
+		afterGain.gained += longestStep
 		interruptClock(m.Client, func() {
-			m.wallLead.Add(int64(time.Hour))
+			m.wallLead.Add(int64(longestStep))
 			wantState(t, l, "during the update", Uncertain)
 		})
 		l.renewed(renewalResult{sent: afterGain})

@@ -10,9 +10,13 @@ import (
 // While a machine is suspended, Go's monotonic clock and its timers stop, but the server's clock does
 // not. Two other clocks can show a suspension, by jumping ahead of the monotonic clock:
 //
-//	a jump of                  is            and counts toward
-//	the boot time (Linux)      a suspension  the next renewal, the state Uncertain and the deadline
-//	the wall clock by itself   a gain        only the first two, because someone may have set the clock
+//	a jump of                         is            and counts toward
+//	the boot time (Linux)             a suspension  the next renewal, the state Uncertain and the deadline
+//	the wall clock, over longestStep  a suspension  the same
+//	the wall clock, up to that        a gain        only the first two, because it may be a correction
+//
+// If both clocks jump, only the part that the boot time has not measured is added for the wall clock. In
+// a long jump, that part is a presumed suspension, because someone may have set the clock instead.
 //
 // Reading the boot time takes a system call, whereas time.Now returns the wall clock too, which also
 // jumps in a suspension. So a check reads the boot time only if the wall clock has jumped, in either
@@ -26,21 +30,28 @@ import (
 //     No goroutine waits for another.
 //   - A request is in flight during a jump. It counts from the instant at which it was sent, so its
 //     response does not hide the jump.
+//   - A jump happens during a reading. The reading is repeated, so it does not split the jump in two.
+//   - Two steps happen between two readings, and count as one jump. While the client has a lease, they
+//     must come within one wakePeriod, or during a pause of the process.
 
 const (
 	// wakePeriod is the longest time for which the renewer sleeps without looking for a jump.
 	wakePeriod = 250 * time.Millisecond
 	// minJump separates a jump from the noise of reading two clocks. The [margin] covers it.
 	minJump = 5 * time.Millisecond
+	// longestStep is the longest jump of the wall clock that is not a suspension. A healthy lease with
+	// the default TTL always has more time left, so it notices every suspension that outlasts it.
+	longestStep = 5 * time.Second
 )
 
 // instant is a reading of a [clock]. Only the differences between instants have a meaning.
 type instant struct {
-	at     time.Duration // the monotonic time plus all suspensions
-	gained time.Duration // the sum of all gains
+	at       time.Duration // the monotonic time plus all suspensions
+	presumed time.Duration // the sum of the presumed suspensions, which at includes
+	gained   time.Duration // the sum of all gains
 }
 
-// since returns how much time has certainly passed between t and now.
+// since returns how much time has passed between t and now, including suspensions.
 func (now instant) since(t instant) time.Duration { return now.at - t.at }
 
 func laterInstant(a, b instant) instant {
@@ -92,7 +103,7 @@ func (c *clock) now() instant {
 		a = c.look()
 		elapsed = now.Sub(a.time)
 	}
-	return instant{a.at + elapsed, a.gained}
+	return instant{a.at + elapsed, a.presumed, a.gained}
 }
 
 // timeOf converts an instant to a time for timers. Each later suspension makes that time earlier.
@@ -108,7 +119,7 @@ func (c *clock) look() *anchor {
 		a := c.anchor.Load()
 		now, wall, boot := c.readAll()
 		elapsed := now.Sub(a.time)
-		slept := boot - a.at - elapsed
+		slept := boot - (a.at - a.presumed) - elapsed
 		if slept <= minJump {
 			slept = 0
 		}
@@ -116,8 +127,14 @@ func (c *clock) look() *anchor {
 		if slept == 0 && wallJump.Abs() <= minJump {
 			return a
 		}
-		gain := max(wallJump-slept, 0)
-		next := &anchor{instant{a.at + elapsed + slept, a.gained + gain}, now, wall}
+		next := &anchor{a.instant, now, wall}
+		next.at += elapsed + slept
+		if unmeasured := wallJump - slept; wallJump > longestStep && unmeasured > minJump {
+			next.at += unmeasured
+			next.presumed += unmeasured
+		} else {
+			next.gained += max(unmeasured, 0)
+		}
 		if c.anchor.CompareAndSwap(a, next) {
 			trySend(c.jumped)
 			return next

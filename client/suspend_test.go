@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -53,6 +55,29 @@ func (m *laptop) sleepFor(d time.Duration) {
 	m.wallLead.Add(int64(d))
 }
 
+// step moves only the wall clock, in steps that the client sees one by one.
+func (m *laptop) step(steps ...time.Duration) {
+	for _, d := range steps {
+		time.Sleep(time.Microsecond)
+		synctest.Wait()
+		m.wallLead.Add(int64(d))
+		m.clock.now()
+	}
+}
+
+// onBothLaptops runs a test with and without a boot time that measures the suspensions.
+func onBothLaptops(t *testing.T, name string, test func(*testing.T, *laptop)) {
+	onLaptop(t, name+"/measured", true, test)
+	onLaptop(t, name+"/presumed", false, test)
+}
+
+func wantLoss(t *testing.T, l *Lease, namesJump bool) {
+	t.Helper()
+	if err := l.Err(); !errors.Is(err, ErrLost) || strings.Contains(err.Error(), "jump of the wall clock") != namesJump {
+		t.Errorf("the error is %v, want a loss; it should name a jump of the wall clock: %t", err, namesJump)
+	}
+}
+
 func hasFired(c <-chan struct{}) bool {
 	select {
 	case <-c:
@@ -82,7 +107,7 @@ func TestLease_FirstCheckAfterALongSuspensionReportsTheLoss(t *testing.T) {
 		"Err of a set":  func(_ *Lease, _, set context.Context) bool { return set.Err() != nil },
 		"Done of a set": func(_ *Lease, _, set context.Context) bool { return hasFired(set.Done()) },
 	} {
-		onLaptop(t, name, true, func(t *testing.T, m *laptop) {
+		onBothLaptops(t, name, func(t *testing.T, m *laptop) {
 			l := mustAcquire(t, m.Client, "x", AcquireOptions{})
 			longer := mustAcquire(t, m.Client, "y", AcquireOptions{TTL: time.Hour})
 			own, set := l.Context(), Leases{longer, l}.Context()
@@ -90,6 +115,7 @@ func TestLease_FirstCheckAfterALongSuspensionReportsTheLoss(t *testing.T) {
 			if !isLost(l, own, set) {
 				t.Error("after a suspension for the whole TTL, the first check reports no loss")
 			}
+			wantLoss(t, l, !m.isMeasured)
 			wantState(t, longer, "with a longer TTL", Held)
 		})
 	}
@@ -105,8 +131,8 @@ func TestLeases_Context_UsesTheClockOfEachClient(t *testing.T) {
 	})
 }
 
-func TestLease_MeasuredSuspension(t *testing.T) {
-	onLaptop(t, "ends a context that nobody checks", true, func(t *testing.T, m *laptop) {
+func TestLease_Suspension(t *testing.T) {
+	onBothLaptops(t, "ends a context that nobody checks", func(t *testing.T, m *laptop) {
 		mustAcquire(t, m.Client, "due first", AcquireOptions{TTL: time.Hour})
 		done := mustAcquire(t, m.Client, "x", AcquireOptions{TTL: 2 * time.Hour}).Done()
 		m.sleepFor(2 * time.Hour)
@@ -114,7 +140,7 @@ func TestLease_MeasuredSuspension(t *testing.T) {
 			t.Errorf("the context has not ended %v after the machine woke", wakePeriod)
 		}
 	})
-	onLaptop(t, "adds up", true, func(t *testing.T, m *laptop) {
+	onLaptop(t, "adds up if it is measured", true, func(t *testing.T, m *laptop) {
 		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
 		m.offline.Store(true)
 		for _, want := range []State{Held, Uncertain, Lost} {
@@ -122,7 +148,7 @@ func TestLease_MeasuredSuspension(t *testing.T) {
 			wantState(t, l, "after another 4s without a renewal", want)
 		}
 	})
-	onLaptop(t, "counts against an acquire in flight", true, func(t *testing.T, m *laptop) {
+	onBothLaptops(t, "counts against an acquire in flight", func(t *testing.T, m *laptop) {
 		go func() {
 			m.sleepFor(DefaultTTL)
 			m.offline.Store(true)
@@ -131,7 +157,7 @@ func TestLease_MeasuredSuspension(t *testing.T) {
 			t.Errorf("Acquire returned a lease that is %v, want an error", l.State())
 		}
 	})
-	onLaptop(t, "counts against a pending change of the TTL", true, func(t *testing.T, m *laptop) {
+	onBothLaptops(t, "counts against a pending change of the TTL", func(t *testing.T, m *laptop) {
 		l := mustAcquire(t, m.Client, "x", AcquireOptions{TTL: time.Hour})
 		m.offline.Store(true)
 		l.requestTTL(time.Minute)
@@ -148,53 +174,41 @@ func TestLease_MeasuredSuspension(t *testing.T) {
 }
 
 func TestLease_RenewalInFlightDoesNotHideASuspension(t *testing.T) {
-	for want, isMeasured := range map[State]bool{Lost: true, Uncertain: false} {
-		onLaptop(t, want.String(), isMeasured, func(t *testing.T, m *laptop) {
-			l := mustAcquire(t, m.Client, "x", AcquireOptions{})
-			go func() {
-				m.sleepFor(DefaultTTL)
-				m.offline.Store(true)
-			}()
-			_ = l.SetValue(t.Context(), "v") // the state matters, and not the result of this renewal
-			wantState(t, l, "after the late response", want)
-		})
-	}
+	onBothLaptops(t, "SetValue", func(t *testing.T, m *laptop) {
+		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
+		go func() {
+			m.sleepFor(DefaultTTL)
+			m.offline.Store(true)
+		}()
+		_ = l.SetValue(t.Context(), "v") // the state matters, and not the result of this renewal
+		wantLoss(t, l, !m.isMeasured)
+	})
 }
 
 func TestLease_IsRenewedSoonAfterASuspensionThatItSurvives(t *testing.T) {
-	for name, tt := range map[string]struct {
-		isMeasured bool
-		length     time.Duration
-	}{
-		"short suspension":       {true, 8 * time.Second},
-		"wall clock set forward": {false, time.Hour},
-	} {
-		onLaptop(t, name, tt.isMeasured, func(t *testing.T, m *laptop) {
-			l := mustAcquire(t, m.Client, "x", AcquireOptions{})
-			for range 3 {
-				changed := l.Changed()
-				m.sleepFor(tt.length)
-				wantState(t, l, "when the machine wakes", Uncertain)
-				time.Sleep(wakePeriod + 3*responseTime)
-				wantState(t, l, "soon after the machine woke", Held)
-				if !hasFired(changed) {
-					t.Error("Changed has not reported that the lease was uncertain")
-				}
+	onBothLaptops(t, "8s", func(t *testing.T, m *laptop) {
+		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
+		for range 3 {
+			changed := l.Changed()
+			m.sleepFor(8 * time.Second)
+			wantState(t, l, "when the machine wakes", Uncertain)
+			time.Sleep(wakePeriod + 3*responseTime)
+			wantState(t, l, "soon after the machine woke", Held)
+			if !hasFired(changed) {
+				t.Error("Changed has not reported that the lease was uncertain")
 			}
-		})
-	}
+		}
+	})
 }
 
 func TestLease_WallClockThatWasSetBack_HidesNoSuspension(t *testing.T) {
-	for want, isMeasured := range map[State]bool{Lost: true, Uncertain: false} {
-		onLaptop(t, "before a suspension/"+want.String(), isMeasured, func(t *testing.T, m *laptop) {
-			l := mustAcquire(t, m.Client, "x", AcquireOptions{})
-			m.wallLead.Add(int64(-time.Hour))
-			wantState(t, l, "after the wall clock was set back", Held)
-			m.sleepFor(time.Minute)
-			wantState(t, l, "when the machine wakes", want)
-		})
-	}
+	onBothLaptops(t, "before a suspension", func(t *testing.T, m *laptop) {
+		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
+		m.wallLead.Add(int64(-time.Hour))
+		wantState(t, l, "after the wall clock was set back", Held)
+		m.sleepFor(time.Minute)
+		wantState(t, l, "when the machine wakes", Lost)
+	})
 	onLaptop(t, "as the machine wakes", true, func(t *testing.T, m *laptop) {
 		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
 		m.sleepFor(time.Minute)
@@ -214,7 +228,7 @@ func TestLease_WallClockThatWasSetBack_HidesNoSuspension(t *testing.T) {
 func TestLease_GainOfTheWallClock(t *testing.T) {
 	onLaptop(t, "costs one round trip", false, func(t *testing.T, m *laptop) {
 		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
-		m.sleepFor(time.Hour)
+		m.sleepFor(longestStep)
 		begun := time.Now()
 		if err := l.WaitHeld(within(t, time.Second)); err != nil || time.Since(begun) != responseTime {
 			t.Errorf("WaitHeld returned %v after %v, want nil after %v", err, time.Since(begun), responseTime)
@@ -224,7 +238,7 @@ func TestLease_GainOfTheWallClock(t *testing.T) {
 		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
 		changed := l.Changed()
 		m.offline.Store(true) // a renewal would close the channel too
-		m.sleepFor(time.Hour)
+		m.sleepFor(longestStep)
 		if time.Sleep(wakePeriod); !hasFired(changed) {
 			t.Error("Changed has not reported that the lease is uncertain")
 		}
@@ -235,9 +249,9 @@ func TestLease_GainOfTheWallClock(t *testing.T) {
 	})
 	onLaptop(t, "during a renewal is followed by another renewal", false, func(t *testing.T, m *laptop) {
 		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
-		m.sleepFor(time.Hour)
+		m.sleepFor(longestStep)
 		wantState(t, l, "after the first gain", Uncertain)
-		m.sleepFor(time.Hour)
+		m.sleepFor(longestStep)
 		if err := l.WaitHeld(within(t, 3*responseTime)); err != nil {
 			t.Errorf("after the second gain, WaitHeld returned %v, want nil within two round trips", err)
 		}
@@ -246,18 +260,22 @@ func TestLease_GainOfTheWallClock(t *testing.T) {
 		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
 		end := l.Deadline()
 		m.offline.Store(true)
-		m.sleepFor(time.Hour)
+		for range 100 {
+			m.step(3400*time.Millisecond, 4100*time.Millisecond, longestStep)
+		}
 		time.Sleep(time.Until(end) - time.Millisecond)
 		wantState(t, l, "just before the deadline", Uncertain)
 		if !l.Deadline().Equal(end) || l.Context().Err() != nil {
 			t.Errorf("the deadline has moved by %v, and the context has the error %v", l.Deadline().Sub(end), l.Context().Err())
 		}
+		time.Sleep(2 * time.Millisecond)
+		wantLoss(t, l, false)
 	})
 	onLaptop(t, "counts until a renewal is confirmed", false, func(t *testing.T, m *laptop) {
 		l := mustAcquire(t, m.Client, "x", AcquireOptions{TTL: time.Minute})
 		m.offline.Store(true)
-		m.sleepFor(time.Hour)
-		wantState(t, l, "when the machine wakes", Uncertain)
+		m.step(slices.Repeat([]time.Duration{longestStep}, 12)...)
+		wantState(t, l, "after steps for a whole TTL", Uncertain)
 		m.wallLead.Store(0)
 		wantState(t, l, "after the wall clock was set back again", Uncertain)
 		l.requestTTL(10 * time.Second)
@@ -275,6 +293,53 @@ func TestLease_GainOfTheWallClock(t *testing.T) {
 		if took := time.Since(begun); took != responseTime {
 			t.Errorf("Acquire took %v, want one round trip of %v", took, responseTime)
 		}
+	})
+}
+
+func TestLease_JumpOfTheWallClock(t *testing.T) {
+	onLaptop(t, "counts once, however much of it was measured", false, func(t *testing.T, m *laptop) {
+		const jump = 8 * time.Second
+		l := mustAcquire(t, m.Client, "x", AcquireOptions{TTL: time.Hour})
+		for _, measured := range []time.Duration{0, jump, jump / 4, jump / 2, jump - time.Second, 0} {
+			end := l.Deadline()
+			synctest.Wait()
+			m.bootLead.Add(int64(measured))
+			m.wallLead.Add(int64(jump))
+			time.Sleep(2 * wakePeriod)
+			if moved := end.Sub(l.Deadline()); moved != jump {
+				t.Errorf("a jump of %v with %v measured has moved the deadline by %v", jump, measured, moved)
+			}
+		}
+	})
+	onLaptop(t, "hides no later measured suspension", true, func(t *testing.T, m *laptop) {
+		m.step(time.Hour)
+		l := mustAcquire(t, m.Client, "x", AcquireOptions{TTL: 3 * time.Second})
+		m.sleepFor(3 * time.Second)
+		wantLoss(t, l, false)
+	})
+	onLaptop(t, "is named if it has used up part of the TTL", false, func(t *testing.T, m *laptop) {
+		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
+		done := l.Done()
+		m.offline.Store(true)
+		m.step(longestStep + time.Millisecond)
+		if time.Sleep(DefaultTTL - longestStep); !hasFired(done) {
+			t.Error("the context has not ended at the earlier deadline")
+		}
+		wantLoss(t, l, true)
+	})
+	onLaptop(t, "is not named after a renewal", false, func(t *testing.T, m *laptop) {
+		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
+		m.step(8 * time.Second)
+		time.Sleep(time.Second)
+		m.offline.Store(true)
+		time.Sleep(DefaultTTL)
+		wantLoss(t, l, false)
+	})
+	onLaptop(t, "is not named if the measured part was enough", true, func(t *testing.T, m *laptop) {
+		l := mustAcquire(t, m.Client, "x", AcquireOptions{})
+		m.sleepFor(time.Minute)
+		m.wallLead.Add(int64(8 * time.Second))
+		wantLoss(t, l, false)
 	})
 }
 
