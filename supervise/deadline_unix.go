@@ -26,10 +26,26 @@ const (
 	guardShare = 40
 )
 
+// validity is the TTL and the deadline of a lease at one moment.
+type validity struct {
+	ttl       time.Duration
+	end       time.Time
+	suspended bool // a suspension has moved the deadline since the latest renewal
+}
+
+// update records the current values. With the same TTL, only a suspension makes the deadline earlier.
+func (v *validity) update(ttl time.Duration, end time.Time) {
+	if !end.Equal(v.end) {
+		v.suspended = end.Before(v.end) && ttl == v.ttl
+	}
+	v.ttl, v.end = ttl, end
+}
+
 // enforce ends the job in time if its lease is lost or about to be, or if its grace period has
 // ended. It returns when to look again, and whether the guard should have killed all by now.
 func (j *job) enforce(now time.Time) (next time.Time, late bool) {
 	ttl, end := j.lease.TTL(), j.lease.Deadline()
+	j.seen.update(ttl, end)
 	next = now.Add(max(min(ttl/killShare, time.Second), 5*time.Millisecond))
 	if j.lost == nil && !j.finished {
 		if err := j.lease.Err(); err != nil {
@@ -62,6 +78,9 @@ func (j *job) enforce(now time.Time) (next time.Time, late bool) {
 // renewalError is why a command is ended before its lease is lost.
 func (j *job) renewalError() error {
 	err := fmt.Errorf("%w: no renewal of %s, token %d, was confirmed, and the deadline is near", client.ErrLost, j.lease.Name(), j.lease.Token())
+	if j.seen.suspended {
+		err = fmt.Errorf("%w after a suspension of the machine or a jump of its wall clock", err)
+	}
 	if why := j.lease.RenewalErr(); why != nil {
 		err = fmt.Errorf("%w; last attempt: %w", err, why)
 	}

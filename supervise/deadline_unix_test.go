@@ -39,6 +39,29 @@ func TestJob_WakesWhenTermIsDue(t *testing.T) {
 	})
 }
 
+func TestJob_NamesASuspensionOnlyIfItHasMovedTheDeadline(t *testing.T) {
+	for name, tt := range map[string]struct {
+		ttl, end time.Duration // what the job has seen before; end is relative to the current deadline
+		want     bool
+	}{
+		"suspension":  {time.Second, 6 * time.Second, true},
+		"renewal":     {time.Second, -time.Second, false},
+		"shorter TTL": {time.Minute, time.Minute, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			j := &job{lease: heldLease(t)}
+			end := j.lease.Deadline()
+			j.seen = validity{ttl: tt.ttl, end: end.Add(tt.end)}
+			j.killAt = end // as if TERM had been sent, because this job has no processes
+			j.enforce(time.Now())
+			j.enforce(end.Add(-time.Second / termShare))
+			if j.lost == nil || strings.Contains(j.lost.Error(), "jump of its wall clock") != tt.want {
+				t.Errorf("after a %s, the loss is %v; it should name a jump: %t", name, j.lost, tt.want)
+			}
+		})
+	}
+}
+
 func TestJob_KillsRemainingProcessesAtTheEarliestDueTime(t *testing.T) {
 	now := time.Now()
 	for due, want := range map[time.Duration]time.Duration{time.Hour: killDelay, time.Millisecond: time.Millisecond} {

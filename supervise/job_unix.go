@@ -37,6 +37,8 @@ type job struct {
 	guard       int            // the process, 0 until it has reported
 	deadline    time.Time      // the last one that the guard was sent
 
+	seen validity // what enforce has last seen of the lease
+
 	grace time.Duration // how long other processes may outlive the command; see grace_unix.go
 
 	// What the helpers have reported.
