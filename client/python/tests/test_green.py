@@ -24,7 +24,8 @@ def run(start: Start, setup: list[str], code: str) -> list[str]:
     """Run a program, and return the lines that it has printed with `say`."""
     prelude = [
         "import os, sys, time, warnings; warnings.simplefilter('ignore'); NAME = sys.argv[1]",
-        "def say(*words): print('said', *words, flush=True)",
+        # A line is one write, because the client's log thread writes to the same pipe.
+        r"def say(*words): print(' '.join(map(str, ['said', *words])) + '\n', end='', flush=True)",
         *setup,
     ]
     lines = start(textwrap.dedent(code), prelude="\n".join(prelude)).finish()
