@@ -7,7 +7,7 @@ import pytest
 from fake import on_fake_clock, problem, silence
 
 from leasehold import LeaseLost, OutcomeUnknown
-from leasehold.clock import WallClock
+from leasehold.clock import Gains, WallClock
 from leasehold.interrupt import cancel_on_loss
 from leasehold.lease import Grant
 from leasehold.tasks import now
@@ -16,25 +16,28 @@ from leasehold.transport import Failure
 
 @pytest.mark.parametrize(("time", "state"), [(4.99, "held"), (5, "uncertain"), (9.489, "uncertain"), (9.49, "lost")])
 def test_state_follows_the_clock_without_a_timer(time, state):
-    grant = Grant("job", 1, ttl=10, sent_at=0, gain=0, index=1, clock=lambda: time, wall=WallClock())
+    grant = Grant("job", 1, ttl=10, sent_at=0, gains=Gains(), index=1, clock=lambda: time, wall=WallClock())
     assert grant.state() == state
 
 
 def test_confirmation_after_the_deadline_does_not_undo_a_loss_that_nobody_has_seen():
-    grant = Grant("job", 1, ttl=10, sent_at=0, gain=0, index=1, clock=lambda: 9.5, wall=WallClock())
-    grant.confirm(sent_at=9, gain=0, ttl=10, index=2)
+    grant = Grant("job", 1, ttl=10, sent_at=0, gains=Gains(), index=1, clock=lambda: 9.5, wall=WallClock())
+    grant.confirm(sent_at=9, gains=Gains(), ttl=10, index=2)
     assert grant.state() == "lost"
 
 
-def test_deadline_is_not_extended_by_a_shorter_ttl_that_arrives_while_it_is_read():
-    class Interrupted(Grant):
-        def __getattribute__(self, name):
-            value = super().__getattribute__(name)
-            if name == "ttl":
-                self.ttl = 1  # as if another thread had confirmed a shorter TTL just after this read
-            return value
+def test_reader_that_interrupts_a_confirmation_with_a_shorter_ttl_sees_the_old_or_the_new_deadline():
+    deadlines = set()
 
-    assert Interrupted("job", 1, ttl=10, sent_at=0, gain=0, index=1, clock=lambda: 0, wall=WallClock()).deadline <= 9.49
+    class Interrupted(Grant):
+        def __setattr__(self, name, value):
+            super().__setattr__(name, value)
+            if hasattr(self, "_limit"):
+                deadlines.add(round(self.deadline, 2))
+
+    grant = Interrupted("job", 1, ttl=10, sent_at=0, gains=Gains(), index=1, clock=lambda: 5, wall=WallClock())
+    grant.confirm(sent_at=5, gains=Gains(), ttl=1, index=2)
+    assert deadlines == {9.49, 5.94}
 
 
 @on_fake_clock

@@ -122,7 +122,7 @@ class Acquisition:
         self._options = options
         self._until = until
         self._reclaim = reclaim
-        self._gain = self._cluster.link.wall.gain()  # the total gain of the wall clock before the first attempt
+        self._gains = self._cluster.link.wall.look()  # of the wall clock, before the first attempt
         self.may_have_grant = False  # is set when `run` fails
         self._id = secrets.token_hex(16)
         self._lookup = f"/v1/requests/{self._id}?{urlencode({'name': name})}"
@@ -295,17 +295,17 @@ class Acquisition:
         assert sent_at is not None
         name, ttl = granted["name"], min(self._options.ttl_ms, granted["ttl_ms"]) / 1000
         generation = granted["generation"]
-        wall, gain = self._cluster.link.wall, self._gain
-        age = now() - sent_at + (wall.gain() - gain)
+        wall, gains = self._cluster.link.wall, self._gains
+        age = now() - sent_at + (wall.look().total - gains.total)
         if age > ttl / 10 or granted.get("replayed") or granted.get("remaining_ms") == 0:
             renewal = self._session.renewal(name, granted["token"])
             begun = now()
             renewal.patience = lambda: max(min(ttl / 4, ATTEMPT_TIMEOUT), now() - begun)
             response = await Search(self._cluster, renewal, begun + self._session.config.timeout).run()
-            granted, sent_at, gain = response.result(), response.sent_at, response.gain
+            granted, sent_at, gains = response.result(), response.sent_at, response.gains
             ttl = min(ttl, granted["ttl_ms"] / 1000)
         clock = asyncio.get_running_loop().time
-        grant = Grant(name, granted["token"], ttl, sent_at, gain, field(granted, "index", 0), clock, wall)
+        grant = Grant(name, granted["token"], ttl, sent_at, gains, field(granted, "index", 0), clock, wall)
         if not life == response.life == self._cluster.link.identity.life:
             grant.end(RESTORED)
         claim.apply(grant)

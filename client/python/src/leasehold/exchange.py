@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
-from .clock import WallClock
+from .clock import Gains, WallClock
 from .config import DEFAULT_PORTS, Config
 from .errors import Failure, field, refusal
 from .tasks import Tasks, backoff, first_of, now
@@ -92,7 +92,7 @@ class Response:
     status: int
     body: Any
     sent_at: float  # a time before the request was sent
-    gain: float  # the total gain of the wall clock at that time
+    gains: Gains  # of the wall clock, at that time
     life: str
     location: str
     term: float
@@ -147,7 +147,7 @@ class Link:
 
     async def exchange(self, url: URL, request: Request, limit: float = ATTEMPT_TIMEOUT) -> Response:
         """Send a request once, and wait at most limit seconds for the whole response."""
-        sent_at, gain = now(), self.wall.gain()
+        sent_at, gains = now(), self.wall.look()
         try:
             async with time_limit(limit), self.open(url, request) as incoming:
                 body = await self.read(url.server, incoming)
@@ -163,7 +163,7 @@ class Link:
             request.unanswered -= 1
         location, term = incoming.headers.get("location", ""), incoming.headers.get("x-leasehold-term", "")
         life = Identity.of(incoming.headers).life
-        return Response(status, body, sent_at, gain, life, location, float(term) if term.isdecimal() else 0)
+        return Response(status, body, sent_at, gains, life, location, float(term) if term.isdecimal() else 0)
 
     def has_found_cluster(self) -> bool:
         """Report whether a cluster is pinned, or has no rival. A cluster without a leader cannot confirm itself."""

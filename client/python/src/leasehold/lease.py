@@ -10,8 +10,8 @@ counts the whole TTL from the moment at which it applied that request, which was
 
     held <--> uncertain        either of them --> lost or released
 
-What the wall clock has gained since that request (see clock.py) counts toward the renewal and toward "uncertain",
-but not toward "lost". So after a large gain, only a request that is sent after the gain makes the grant held again.
+What the wall clock has gained since that request (see clock.py) counts toward the renewal and toward "uncertain".
+Only its jumps count toward "lost". A request that was sent before a gain does not make up for that gain.
 
 Any thread may read or end a grant. There is no lock, because a signal handler can raise an exception that
 leaves a lock held, and a fork can copy a held lock. Each race is decided by one atomic operation instead:
@@ -20,9 +20,10 @@ leaves a lock held, and a fork can copy a held lock. Each race is decided by one
   released grant still becomes lost if the server then reports that the grant had ended earlier.
 * A confirmation arrives at the deadline. `confirm` looks at the clock first, so a loss is final even
   if no thread has noticed it yet. A loss that is recorded during `confirm` is final too.
-* A reader interrupts `confirm`. That method shortens the TTL before it moves `confirmed`, so that a
-  reader never computes a deadline that is too late. It moves `confirmed_gain` last, and `gained` reads that field
-  before the wall clock, so that a reader never subtracts a newer total from an older total.
+* A reader interrupts `confirm`. The deadline is the single field `_limit`, which a reader reads after the clocks,
+  so a pause of the reader cannot end a grant that was renewed. `confirm` shortens the TTL before it moves
+  `confirmed`, and moves `confirmed_gains` last. `state` reads them in the opposite order, so it never reports
+  "held" for too long.
 * A listener is added as the grant ends. It is called once, by the thread that removes it from the list.
 * A thread reacts to a loss by releasing another grant of the same set. The loss is recorded in their `Keeper`
   before any thread can see it, so that release does not skip the lock delay.
@@ -36,7 +37,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
-from .clock import WallClock
+from .clock import Gains, WallClock
 from .errors import LeaseLost
 
 TICK = 1.0  # the longest sleep of anything that waits for a deadline, since timers stop while the machine is suspended
@@ -91,7 +92,7 @@ class Grant:
         token: int,
         ttl: float,
         sent_at: float,
-        gain: float,
+        gains: Gains,
         index: int,
         clock: Callable[[], float],
         wall: WallClock,
@@ -115,11 +116,16 @@ class Grant:
         self._listeners: list[Callable[[], object]] = []
         self._ends: list[End] = []  # only the first one counts
 
-        # Only the background thread changes these four fields.
+        # Only the background thread changes these five fields.
         self.ttl = ttl
         self.confirmed = sent_at  # when the latest confirmed request was sent
-        self.confirmed_gain = gain  # the total gain of the wall clock at that time
+        self.confirmed_gains = gains  # of the wall clock, at that time
         self.index = index  # the log index of the latest confirmation
+        self._set_limit()
+
+    def _set_limit(self) -> None:
+        """Compute the deadline on a clock that includes all jumps, so that a later jump does not change it."""
+        self._limit = self.confirmed + self.confirmed_gains.jumps + self.ttl - margin(self.ttl)
 
     @property
     def inherited(self) -> bool:
@@ -127,21 +133,30 @@ class Grant:
 
     @property
     def deadline(self) -> float:
-        confirmed, ttl = self.confirmed, self.ttl  # each is read once, in the opposite order to `confirm`
-        return confirmed + ttl - margin(ttl)
+        """When the grant is lost unless it is renewed. Each jump of the wall clock makes this time earlier."""
+        jumps = self._wall.gains_at(self.clock()).jumps
+        return self._limit - jumps
 
     @property
     def remaining(self) -> float:
-        return 0.0 if self.ended() else max(self.deadline - self.clock(), 0.0)
+        left = self._time_left()
+        if left > 0 and not self._ends and not self.inherited:
+            return left
+        return 0.0 if self.ended() else max(self._time_left(), 0.0)
+
+    def _time_left(self) -> float:
+        moment = self.clock()
+        moment += self._wall.gains_at(moment).jumps
+        return self._limit - moment
 
     def gained(self) -> float:
         """Return how much the wall clock has gained since the latest confirmed request was sent."""
-        earlier = self.confirmed_gain
-        return self._wall.gain() - earlier
+        earlier = self.confirmed_gains.total
+        return self._wall.gains_at(self.clock()).total - earlier
 
     def next_look(self) -> float:
         """Return how long a thread or task may sleep before it must call `ended`. Timers may fire slightly early."""
-        return TICK if self._ends else min(max(self.deadline - self.clock(), 0) + 0.001, TICK)
+        return TICK if self._ends else min(max(self._time_left(), 0) + 0.001, TICK)
 
     def in_use(self) -> bool:
         """Report whether the program may be working under the grant. If not, the grant is not renewed."""
@@ -154,15 +169,25 @@ class Grant:
         """Return how the grant has ended, if it has. This reads the clock, since a timer may be late."""
         if self.inherited:
             return INHERITED
-        if not self._ends and self.clock() >= self.deadline:
-            cause = f" ({self.renewal_failure})" if self.renewal_failure else ""
-            self._add_end(End(State.LOST, f"no renewal was confirmed in time{cause}"))
+        if not self._ends and self._time_left() <= 0:
+            self._add_end(End(State.LOST, self._why_overdue()))
         if not self._ends:
             return None
         for listener in self._listeners.copy():  # every reader helps, in case the first one is interrupted
             if self._remove(listener):
                 listener()
         return self._ends[0]
+
+    def _why_overdue(self) -> str:
+        """Explain a passed deadline. A jump is named only if the deadline would not have passed without it."""
+        causes = []
+        jump = self._wall.look().jumps - self.confirmed_gains.jumps
+        if self._time_left() + jump > 0 and jump > 0:
+            guess = "the machine was suspended, or its clock was set"
+            causes.append(f"{jump:.1f} s were counted for a jump of the wall clock: {guess}")
+        if self.renewal_failure:
+            causes.append(self.renewal_failure)
+        return "no renewal was confirmed in time" + (f" ({'; '.join(causes)})" if causes else "")
 
     def state(self) -> State:
         # The usual case needs no call of `ended`, because the deadline is later than half of the TTL.
@@ -171,12 +196,13 @@ class Grant:
             return State.HELD
         return end.state if (end := self.ended()) else State.UNCERTAIN
 
-    def confirm(self, sent_at: float, gain: float, ttl: float, index: int) -> None:
+    def confirm(self, sent_at: float, gains: Gains, ttl: float, index: int) -> None:
         """Record a successful renewal. Responses may arrive in any order."""
         if not self.ended():
             self.ttl = min(self.ttl, ttl)  # another process with the same holder may have changed it
             self.confirmed = max(self.confirmed, sent_at)
-            self.confirmed_gain = max(self.confirmed_gain, gain)
+            self.confirmed_gains = max(self.confirmed_gains, gains)
+            self._set_limit()
             self.index = max(self.index, index)
             self.renewal_failure = ""
 

@@ -19,7 +19,8 @@ are also renewed alone, while the batch is retried, because another server may a
 * The batch gets its result first. Its single renewals are cancelled.
 * A grant fails alone too. It stays in the batch, and gives up its turn, so that it cannot starve the others.
 
-A gain of the wall clock (see clock.py) brings the renewals forward, so all grants are scheduled again after it.
+A gain of the wall clock (see clock.py) brings the renewals forward, and a jump also the deadlines, so all grants
+are scheduled again after it.
 The renewer looks for a gain in every `WAKE_PERIOD`. In between, the first thread that notices a gain wakes the
 renewer. Further gains wait for the next period, so that a racing clock cannot cause a storm of renewals.
 A grant that is in a batch during a gain stays there. If the confirmed attempt was sent before the gain, the
@@ -88,7 +89,7 @@ class Renewer:
             await asyncio.sleep(WAKE_PERIOD)
 
     def _catch_up(self) -> None:
-        earlier, self._gain = self._gain, self._cluster.link.wall.gain()
+        earlier, self._gain = self._gain, self._cluster.link.wall.look().total
         if self._gain > earlier:
             for grant in [grant for grant in self._timers if grant.in_use()]:
                 self.schedule(grant, pause=0)
@@ -191,7 +192,7 @@ class Renewer:
             return True
         if grant in batch:
             ttl, index = response.body["ttl_ms"] / 1000, field(response.body, "index", 0)
-            grant.confirm(response.sent_at, response.gain, ttl, index)
+            grant.confirm(response.sent_at, response.gains, ttl, index)
             batch.remove(grant)
             self._renewing.remove(grant)
             self.schedule(grant)
@@ -260,7 +261,7 @@ def _apply(batch: list[Grant], response: Response) -> list[Grant]:
     for grant, result in zip(batch, response.body["results"], strict=True):
         code = field(result, "code", "")
         if field(result, "renewed", False):
-            grant.confirm(response.sent_at, response.gain, result["ttl_ms"] / 1000, field(response.body, "index", 0))
+            grant.confirm(response.sent_at, response.gains, result["ttl_ms"] / 1000, field(response.body, "index", 0))
         elif code in LOSS_CODES:
             grant.end(End(State.LOST, field(result, "detail", code), code))
         elif (why := field(result, "detail", code)) != grant.renewal_failure:

@@ -103,7 +103,7 @@ class Session:
         why = field(response.body, "detail", response.code)
         if response.status == 200:
             ttl, index = response.body["ttl_ms"] / 1000, field(response.body, "index", 0)
-            grant.confirm(response.sent_at, response.gain, ttl, index)
+            grant.confirm(response.sent_at, response.gains, ttl, index)
             self._renewer.schedule(grant)
         elif response.code in LOSS_CODES:
             grant.end(End(State.LOST, why, response.code))
