@@ -29,7 +29,7 @@ import { Renewer } from "./renewer.js";
 import { count, refusalOf, text } from "./response.js";
 import type { Session } from "./session.js";
 import { asksFor, splitSlot } from "./slots.js";
-import { backoff, now, sleep, wallLead } from "./time.js";
+import { backoff, now, sentNow, sleep, wallLead } from "./time.js";
 import { describe } from "./transport.js";
 import type { LeaseInfo } from "./types.js";
 import { type Checker, waitInQueue } from "./wait.js";
@@ -74,17 +74,17 @@ export class Acquirer {
       let grant: api.Grant | undefined;
       using claim = this.session.holdings.claim(name);
       try {
-        const begun = { sentAt: now(), sentLead: wallLead() };
+        const begun = sentNow();
         const reclaim = terms.reclaim && round === 0;
         const reply = await this.#request(call, claim, body, reclaim, waitUntil);
         grant = reply.value;
         this.session.holdings.sawGrant(grant.name, grant.token, claim);
         // A wait may span several attempts, so it counts from before the first. That is always
         // safe, but may leave too little time.
-        const { sentAt, sentLead } = waitUntil === undefined ? reply : begun;
-        const ageMs = now() - sentAt + Math.max(wallLead() - sentLead, 0);
+        const counted = waitUntil === undefined ? reply : { ...reply, ...begun };
+        const ageMs = now() - counted.sentAt + Math.max(wallLead() - counted.sentLead, 0);
         const fresh = !grant.replayed && grant.remainingMs > 0 && ageMs <= grant.ttlMs / 10;
-        const confirmed = fresh ? { ...reply, sentAt, sentLead } : await this.#confirm(call, reply);
+        const confirmed = fresh ? counted : await this.#confirm(call, reply);
         return this.#adopt(confirmed, claim, body, signal);
       } catch (error) {
         const mayBeGranted = grant ?? call.mayHaveArrived;

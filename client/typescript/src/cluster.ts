@@ -8,7 +8,7 @@ import { Gate } from "./gate.js";
 import type { Identity, Pin } from "./pin.js";
 import type { Resolver } from "./resolver.js";
 import { count, fields, publicError, readJson, redirectOf, Refusal, text } from "./response.js";
-import { backoff, now, Scope, waitFor, wallLead } from "./time.js";
+import { backoff, now, Scope, type Sent, sentNow, waitFor } from "./time.js";
 import { Failure, type HttpRequest, type HttpResponse, type Transport } from "./transport.js";
 
 /** Limits one attempt, because a paused node accepts a request and never responds. */
@@ -28,12 +28,9 @@ export interface Request<T> extends HttpRequest {
   parse(body: unknown): T | undefined;
 }
 
-export interface Reply<T> extends Identity {
+/** The result of a request, and the clocks just before its successful attempt was sent. */
+export interface Reply<T> extends Identity, Sent {
   value: T;
-  /** The time just before the successful attempt was sent. */
-  sentAt: number;
-  /** The result of `wallLead` at that time. */
-  sentLead: number;
 }
 
 export class Cluster {
@@ -117,13 +114,12 @@ export class Cluster {
     signal: AbortSignal,
     timeoutMs = ATTEMPT_TIMEOUT_MS,
   ): Promise<Reply<T>> {
-    const sentAt = now();
-    const sentLead = wallLead();
-    using scope = new Scope([signal], sentAt + timeoutMs);
+    const sent = sentNow();
+    using scope = new Scope([signal], sent.sentAt + timeoutMs);
     try {
       const { response, identity } = await this.open(server, request, scope.signal);
       const value = request.parse(await readJson(server, response));
-      if (value !== undefined) return { ...identity, value, sentAt, sentLead };
+      if (value !== undefined) return { ...identity, ...sent, value };
       throw new Failure(server, "the response does not fit the request", true);
     } catch (error) {
       if (error instanceof Failure && !request.body) error.mayHaveArrived = false; // only a read

@@ -13,7 +13,7 @@
 //   - A confirmation arrives after the deadline. It is ignored, because a loss is final.
 //   - Confirmations arrive out of order. The request that was sent last counts.
 //   - The wall clock gains (see time.ts) while a renewal is in flight. The gain counts against that
-//     renewal, so only a later request makes the lease held again.
+//     renewal, so only a later request makes the lease held again, or restores its time.
 //   - Another process changes the TTL, and the cluster applies the requests of this client in any
 //     order. The shortest TTL that was ever reported counts.
 //   - A renewal is refused because it crossed the release. The lease has ended by then, so the
@@ -32,7 +32,7 @@ import { LeaseLost, OutcomeUnknown } from "./errors.js";
 import { refusalOf } from "./response.js";
 import type { Session } from "./session.js";
 import { splitSlot } from "./slots.js";
-import { at, backoff, keepAlive, now, sleep, waitFor, wallLead } from "./time.js";
+import { at, backoff, keepAlive, now, presumedSleep, sleep, waitFor, wallLead } from "./time.js";
 import type { Lease, LeaseState } from "./types.js";
 
 /** The margin covers clocks that run at different rates, and the time that the work needs to stop. */
@@ -63,6 +63,8 @@ export class HeldLease implements Lease {
   #index = 0;
   /** The time at which the latest confirmed request was sent, plus `wallLead` at that time. */
   #confirmedByWall = -Infinity;
+  /** The result of `presumedSleep` at that time. */
+  #confirmedSleep = 0;
   readonly #controller = new AbortController();
   #end: { state: "lost" | "released"; error: LeaseLost } | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -102,7 +104,7 @@ export class HeldLease implements Lease {
     return Promise.allSettled(leases.map((lease) => lease.release()));
   }
 
-  /** Is `confirmedAt`, or earlier if the wall clock suggests a suspension since then. */
+  /** Is `confirmedAt`, or earlier by the steps of the wall clock since then. */
   get presumedAt(): number {
     return Math.min(this.confirmedAt, this.#confirmedByWall - wallLead());
   }
@@ -199,13 +201,26 @@ export class HeldLease implements Lease {
 
   #readClock(): void {
     if (this.#end || now() < deadline(this.confirmedAt, this.ttlMs)) return;
-    const reason = this.trouble?.message ?? "the process may have been paused or blocked";
-    this.lose("deadline_passed", `no renewal was confirmed in time (${reason})`, this.trouble);
+    const message = `no renewal was confirmed in time (${this.#whyOverdue()})`;
+    this.lose("deadline_passed", message, this.trouble);
   }
 
-  #extend({ sentAt, sentLead }: Reply<unknown>, ttlMs: number, index: number): void {
+  /** Names a jump of the wall clock only if the deadline would not have passed without it. */
+  #whyOverdue(): string {
+    const overdueMs = now() - deadline(this.confirmedAt, this.ttlMs);
+    const jumpMs = presumedSleep() - this.#confirmedSleep;
+    const trouble = this.trouble?.message;
+    if (jumpMs <= overdueMs) return trouble ?? "the process may have been paused or blocked";
+    const jump =
+      `${(jumpMs / 1000).toFixed(1)} s were counted for a jump of the wall clock: ` +
+      "the machine was suspended, or its clock was set";
+    return trouble ? `${jump}; ${trouble}` : jump;
+  }
+
+  #extend({ sentAt, sentLead, sentSleep }: Reply<unknown>, ttlMs: number, index: number): void {
     this.#index = Math.max(this.#index, index);
     this.#confirmedByWall = Math.max(this.#confirmedByWall, sentAt + sentLead);
+    this.#confirmedSleep = Math.max(this.#confirmedSleep, sentSleep);
     this.confirmedAt = Math.max(this.confirmedAt, sentAt);
     this.ttlMs = Math.min(this.ttlMs, ttlMs);
     this.trouble = undefined;

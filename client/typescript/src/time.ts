@@ -1,95 +1,152 @@
 // Timers and cancellation. No timer or socket of this package keeps the process alive, except for
 // the timer of keepAlive, which every pending call holds.
 //
-// While a machine is suspended, performance.now() and the timers may stop, but the server's clock
-// does not. The wall clock then gains on performance.now(). A gain is one of two kinds:
+// While a machine is suspended, the monotonic clock and the timers may stop, but the server's clock
+// does not. The wall clock then gains on the monotonic clock. A gain is one of three kinds:
 //
 //   measured     Linux's uptime shows it too, so it is a suspension. now() adds it, and it counts
 //                like a blocked event loop, also toward a deadline.
-//   unmeasured   It may be a suspension, or someone has set the clock. wallLead() adds it, and it
-//                can make a lease uncertain and its renewal due, but never ends the lease.
+//   presumed     It is the unmeasured part of a jump: a single gain of more than LONGEST_STEP_MS.
+//                It counts as a suspension too, although someone may have set the clock.
+//   a step       It is unmeasured and smaller, so it may be a correction. wallLead() adds it, and
+//                it can make a lease uncertain and its renewal due, but never ends the lease.
 //
 // Setting the wall clock back counts as nothing. The races:
 //
 //   - The program checks a lease before any timer has fired. Every check reads the wall clock, and
 //     a gain wakes the renewer.
 //   - The program only waits. The renewer reads the clocks regularly.
+//   - Two steps happen between two readings, and count as one. While the client has a lease, they
+//     must come within one period of the renewer, or while the event loop is blocked.
 //   - A response arrives after a gain. It counts from both clocks as they were when its request
 //     was sent.
 //   - The process is paused between two clocks. Only the part of a gain that the pause cannot
-//     explain counts, and the next reading finds the rest.
+//     explain counts. The best of several readings is used, so a pause does not split a jump.
 //   - The machine is suspended while the uptime is read. The wall clock is read before and after
-//     the uptime, so this reading or the next one measures the suspension.
+//     the uptime, so this reading or the next one measures the suspension. After a jump, the
+//     reading is repeated, so that the jump is not presumed in one reading and measured in another.
 
 import os from "node:os";
+import { performance } from "node:perf_hooks";
+import vm from "node:vm";
+
+/** The real clocks. A program's tests replace the globals, but not the Date of another context. */
+export const clocks = {
+  monotonic: performance.now.bind(performance),
+  wall: vm.runInNewContext("Date.now") as () => number,
+};
 
 /** os.uptime() advances in steps of 10 ms, so a smaller difference may be noise. */
 const MIN_GAIN_MS = 20;
+/** A healthy lease with the default TTL always has more time left than this. */
+const LONGEST_STEP_MS = 5000;
+/** Limits the repetitions of a reading, in case every reading is disturbed. */
+const MAX_READINGS = 3;
 
-/** The wall clock's lead over performance.now(), from which the next gain counts. */
+/** The wall clock's lead over the monotonic clock, from which the next gain counts. */
 let baseline = Infinity;
-/** The totals of all gains and of the measured gains. Neither total ever falls. */
+/** The totals of all gains, and of the jumps among them. No total in this file ever falls. */
 let gainedMs = 0;
+let jumpedMs = 0;
+/** The totals of all suspensions, and of the presumed suspensions among them. */
 let suspendedMs = 0;
+let presumedMs = 0;
 let reading = readUptime();
 const watchers = new Set<() => void>();
 
-/** Adds a gain of the wall clock to the total, and returns performance.now(). */
+/** Adds a gain of the wall clock to the totals, and returns the time of the monotonic clock. */
 function readWall(): number {
-  const time = performance.now();
-  const wall = Date.now();
-  if (wall - time < baseline) baseline = wall - time;
-  const gain = wall - time > baseline + MIN_GAIN_MS ? wall - performance.now() - baseline : 0;
-  if (gain > MIN_GAIN_MS) {
-    baseline += gain;
-    gainedMs += Math.floor(gain);
-    for (const wake of watchers) wake();
-  }
+  const time = clocks.monotonic();
+  const lead = clocks.wall() - time;
+  if (lead < baseline) baseline = lead;
+  if (lead > baseline + MIN_GAIN_MS) recordGain();
   return time;
 }
 
-/** Returns the bounds of the uptime's lead over the monotonic clock, and the totals at that time. */
-function readUptime(): { low: number; high: number; gainedMs: number; time: number } {
+function recordGain(): void {
+  // The wall clock is read first, so a pause can only make a lead smaller.
+  const leads = Array.from({ length: MAX_READINGS }, () => clocks.wall() - clocks.monotonic());
+  const gain = Math.max(...leads) - baseline;
+  if (gain <= MIN_GAIN_MS) return;
+  baseline += gain;
+  gainedMs += Math.floor(gain);
+  if (gain > LONGEST_STEP_MS) jumpedMs += Math.floor(gain);
+  for (const wake of watchers) wake();
+}
+
+/** The bounds of the uptime's lead over the monotonic clock, and the totals at that time. */
+interface Reading {
+  low: number;
+  high: number;
+  gainedMs: number;
+  jumpedMs: number;
+  time: number;
+}
+
+function readUptime(): Reading {
   const begun = process.uptime() * 1000;
   const uptime = process.platform === "linux" ? os.uptime() * 1000 : begun;
   const low = uptime - process.uptime() * 1000;
-  return { low, high: uptime - begun, gainedMs, time: performance.now() + suspendedMs };
+  return { low, high: uptime - begun, gainedMs, jumpedMs, time: clocks.monotonic() };
 }
 
 /**
  * Reads the uptime after a gain, and otherwise only after a pause, because os.uptime() reads a file,
- * which can be slow. Both clocks must show a suspension, because the uptime can also jump by itself: a
- * test replaces it, or Node.js falls back from a container's uptime to its host's uptime. Such a jump
- * can confirm a gain only until the next reading.
+ * which can be slow. The uptime counts only as far as the wall clock has gained, because it can also
+ * jump by itself: a test replaces it, or Node.js falls back from a container's uptime to its host's
+ * uptime. Such a jump can confirm a gain only until the next reading.
  */
 function measure(time: number): void {
   const previous = reading;
   const pauseMs = Math.min(1000 + 50 * (previous.high - previous.low), 10_000);
-  const isRecent = Math.abs(time - previous.time) < pauseMs; // fake timers can set the clock back
-  if (isRecent && gainedMs === previous.gainedMs) return;
-  reading = readUptime();
-  readWall();
-  if (reading.low - previous.high <= MIN_GAIN_MS) return;
-  suspendedMs += Math.min(reading.high - previous.low, gainedMs - previous.gainedMs);
-  for (const wake of watchers) wake();
+  if (time - previous.time < pauseMs && gainedMs === previous.gainedMs) return;
+  for (let i = 0; i < MAX_READINGS; i++) {
+    reading = readUptime();
+    readWall();
+    if (jumpedMs === reading.jumpedMs) break;
+  }
+  const hasSlept = reading.low - previous.high > MIN_GAIN_MS;
+  const sleptMs = hasSlept ? reading.high - previous.low : 0;
+  const measured = Math.min(sleptMs, gainedMs - previous.gainedMs);
+  const unmeasured = reading.jumpedMs - previous.jumpedMs - measured;
+  const presumed = unmeasured > MIN_GAIN_MS ? unmeasured : 0;
+  suspendedMs += measured + presumed;
+  presumedMs += presumed;
+  if (measured + presumed > 0) for (const wake of watchers) wake();
 }
 
-/** Returns the time of the monotonic clock with the measured gains, in milliseconds. */
+/** Returns the time of the monotonic clock with all suspensions, in milliseconds. */
 export function now(): number {
-  const time = readWall() + suspendedMs;
-  if (gainedMs === reading.gainedMs) return time;
+  const time = readWall();
+  if (gainedMs === reading.gainedMs) return time + suspendedMs;
   measure(time);
-  return performance.now() + suspendedMs;
+  return clocks.monotonic() + suspendedMs;
 }
 
-/** Returns the total of the unmeasured gains, as of the latest call of now(). */
+/** Returns the total of the steps, as of the latest call of now(). */
 export function wallLead(): number {
   return gainedMs - suspendedMs;
 }
 
+/** Returns the total of the presumed suspensions, as of the latest call of now(). */
+export function presumedSleep(): number {
+  return presumedMs;
+}
+
+/** The time at which a request was sent, and the results of wallLead and presumedSleep then. */
+export interface Sent {
+  sentAt: number;
+  sentLead: number;
+  sentSleep: number;
+}
+
+export function sentNow(): Sent {
+  return { sentAt: now(), sentLead: wallLead(), sentSleep: presumedSleep() };
+}
+
 /** Reads all clocks, and returns a number that grows whenever a gain is found or measured. */
 export function lookForGains(): number {
-  measure(readWall() + suspendedMs);
+  measure(readWall());
   return gainedMs + suspendedMs;
 }
 

@@ -80,9 +80,9 @@ export interface WatchOptions extends ListOptions {
 
 /**
  * A lease is `uncertain` when no renewal has been confirmed for half of its TTL. It is still valid
- * then, but the program should begin no long work. A forward jump of the wall clock counts toward
- * that half, because the machine may have been suspended, and the lease may then have expired.
- * `lost` and `released` are final.
+ * then, but the program should begin no long work. Steps of the wall clock of up to 5 s count
+ * toward that half. If they were short suspensions of the machine, the lease may have expired.
+ * A longer jump also counts toward the deadline. `lost` and `released` are final.
  */
 export type LeaseState = "held" | "uncertain" | "lost" | "released";
 

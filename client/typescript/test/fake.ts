@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Client, type ClientOptions, type LeaseholdError } from "../src/index.js";
 import { type Fields, fields } from "../src/response.js";
-import { now, onAbort } from "../src/time.js";
+import { clocks, now, onAbort } from "../src/time.js";
 import { Failure, type HttpRequest, type HttpResponse, Transport } from "../src/transport.js";
 
 /** A request that the client has sent. */
@@ -52,7 +52,7 @@ interface Timer {
 
 export class World {
   now = 0;
-  /** How far the wall clock is ahead of `now`. */
+  /** How far the wall clock has been set forward. */
   wallShiftMs = 0;
   readonly sent: Sent[] = [];
   readonly reports: LeaseholdError[] = [];
@@ -74,10 +74,10 @@ export class World {
       this.#timers.add(timer);
       return timer;
     };
-    t.mock.method(performance, "now"); // restores the clock after the test
-    performance.now = () => this.now; // a mock would record a stack trace for each call
-    t.mock.method(Date, "now");
-    Date.now = () => this.now + this.wallShiftMs;
+    t.mock.method(clocks, "monotonic"); // restores the clock after the test
+    clocks.monotonic = () => this.now; // a mock would record a stack trace for each call
+    t.mock.method(clocks, "wall");
+    clocks.wall = () => this.wallTime;
     // A last gain moves the renewer to a timer that never fires, so that no later test wakes it.
     t.after(() => {
       now();
@@ -100,6 +100,11 @@ export class World {
     const onError = (error: LeaseholdError) => void this.reports.push(error);
     const servers = "http://a:1,http://b:1,http://c:1";
     this.client = new Client({ servers, holder: "me", onError, ...options });
+  }
+
+  /** The wall clock has the same lead as the real one, so that a change of clocks is not a jump. */
+  get wallTime(): number {
+    return Math.round(performance.timeOrigin) + this.now + this.wallShiftMs;
   }
 
   of(op: string): Sent[] {

@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import os from "node:os";
 import { test, type TestContext } from "node:test";
 import type { Lease } from "../src/index.js";
-import { now } from "../src/time.js";
+import { clocks, now, wallLead } from "../src/time.js";
 import { always, inTurn, World } from "./fake.js";
 
 const HOUR_MS = 3_600_000;
+const JUMP = "jump of the wall clock";
 
 let sleptMs = 0;
 let laptops = 0;
@@ -41,6 +42,14 @@ class Laptop extends World {
     this.wallShiftMs += ms;
   }
 
+  /** Moves only the wall clock, in steps that the client sees one by one. */
+  step(...steps: number[]): void {
+    for (const ms of steps) {
+      this.wallShiftMs += ms;
+      now();
+    }
+  }
+
   acquire(ttlMs = 10_000): Promise<Lease> {
     return this.settle(this.client.acquire(`ttl/${ttlMs}`, { ttlMs }));
   }
@@ -59,6 +68,78 @@ for (const [name, check] of Object.entries(checks)) {
     laptop.suspend(10_000);
     check(lease);
   });
+
+  test(`${name} reports the loss immediately after a long jump`, async (t) => {
+    const laptop = new Laptop(t, "linux");
+    const lease = await laptop.acquire();
+    laptop.wallShiftMs += 10_000;
+    check(lease);
+    assert.throws(() => lease.check(), /10\.0 s were counted for a jump of the wall clock/);
+  });
+}
+
+for (const measuredMs of [0, 2000, 4000, 6000, 8000]) {
+  test(`a jump of 8000 ms counts once if the uptime shows ${measuredMs} ms of it`, async (t) => {
+    const laptop = new Laptop(t, "linux");
+    const lease = await laptop.acquire(HOUR_MS);
+    for (let i = 0; i < 3; i++) {
+      const before = lease.remainingMs;
+      laptop.suspend(measuredMs);
+      laptop.wallShiftMs += 8000 - measuredMs;
+      await laptop.advance(2000);
+      assertLeft(lease, before - 10_000);
+    }
+  });
+}
+
+function assertLeft(lease: Lease, ms: number): void {
+  assert.ok(Math.abs(lease.remainingMs - ms) <= 1, `${lease.remainingMs} ms remain, not ${ms} ms`);
+}
+
+for (const reading of [1, 2, 3, 4]) {
+  test(`a pause after reading ${reading} of the wall clock does not split a jump`, async (t) => {
+    const laptop = new Laptop(t, "darwin");
+    const lease = await laptop.acquire(60_000);
+    const end = laptop.now + lease.remainingMs;
+    laptop.wallShiftMs += 8000;
+    let readings = 0;
+    clocks.wall = () => {
+      const wall = laptop.wallTime;
+      if (++readings === reading) laptop.now += 4000;
+      return wall;
+    };
+    for (let i = 0; i < 4; i++) lease.check();
+    assertLeft(lease, end - 8000 - laptop.now);
+  });
+}
+
+test("a loss names no jump that did not decide it", async (t) => {
+  const laptop = new Laptop(t, "linux");
+  const namesNoJump = (error: Error) => !error.message.includes(JUMP);
+  const renewed = await laptop.acquire(20_000);
+  laptop.step(8000);
+  await laptop.advance(1000);
+  laptop.rule = always("renew-many", "silence");
+  await laptop.advance(20_000);
+  assert.throws(() => renewed.check(), namesNoJump);
+  const asleep = await laptop.acquire();
+  laptop.suspend(60_000);
+  laptop.step(8000);
+  assert.throws(() => asleep.check(), namesNoJump);
+});
+
+for (const [jumpMs, lostAfterMs] of [
+  [HOUR_MS, 300],
+  [55_000, 2100],
+] as const) {
+  test(`a stored signal aborts ${lostAfterMs} ms after a jump of ${jumpMs} ms`, async (t) => {
+    const laptop = new Laptop(t, "darwin");
+    const { signal } = await laptop.acquire(60_000);
+    laptop.rule = () => "silence";
+    laptop.wallShiftMs += jumpMs;
+    await laptop.advance(lostAfterMs);
+    assert.match(String(signal.reason), new RegExp(JUMP));
+  });
 }
 
 test("a stored signal aborts soon after a long suspension", async (t) => {
@@ -75,7 +156,7 @@ test("a jump of only the uptime ends no lease, and hides no later suspension", a
   for (const jumpMs of [3_600_000, -3_600_000]) {
     sleptMs += jumpMs;
     await laptop.advance(1500);
-    laptop.wallShiftMs += HOUR_MS;
+    laptop.step(4000, 4000, 4000);
     await laptop.advance(1500);
     assert.equal(lease.state, "held");
   }
@@ -111,10 +192,7 @@ test("a grant that arrives after a long suspension is not trusted", async (t) =>
   await assert.rejects(laptop.settle(acquired), { code: "outcome_unknown" });
 });
 
-for (const [platform, state] of [
-  ["linux", "lost"],
-  ["darwin", "uncertain"],
-] as const) {
+for (const platform of ["linux", "darwin"] as const) {
   test(`a renewal in flight does not hide a suspension on ${platform}`, async (t) => {
     const laptop = new Laptop(t, platform);
     const lease = await laptop.acquire();
@@ -123,31 +201,28 @@ for (const [platform, state] of [
     laptop.rule = always("renew-many", "silence");
     laptop.suspend(10_000);
     await laptop.advance(50);
-    assert.equal(lease.state, state);
+    assert.equal(lease.state, "lost");
   });
 }
 
-for (const [platform, ms] of [
-  ["linux", 8000],
-  ["darwin", 3_600_000],
-] as const) {
-  test(`a lease is renewed soon after a suspension of ${ms} ms on ${platform}`, async (t) => {
+for (const platform of ["linux", "darwin"] as const) {
+  test(`a lease is renewed soon after a suspension that it survives on ${platform}`, async (t) => {
     const laptop = new Laptop(t, platform);
     const lease = await laptop.acquire();
     for (let i = 0; i < 3; i++) {
       laptop.rule = inTurn("renew-many", "reset");
-      laptop.suspend(ms);
+      laptop.suspend(8000);
       assert.equal(lease.state, "uncertain");
       await laptop.advance(600);
       assert.equal(lease.state, "held");
     }
   });
 
-  test(`setting the wall clock does not end a lease on ${platform}`, async (t) => {
+  test(`steps, and setting the clock back, end no lease on ${platform}`, async (t) => {
     const laptop = new Laptop(t, platform);
     const lease = await laptop.acquire();
-    for (const shiftMs of [86_400_000, -86_400_000]) {
-      laptop.wallShiftMs = shiftMs;
+    for (const steps of [[3400, 4100, 5000, 5000], [-86_400_000]]) {
+      laptop.step(...steps);
       lease.check();
       await laptop.advance(500);
       assert.equal(lease.state, "held");
@@ -160,7 +235,7 @@ for (const platform of ["linux", "darwin"] as const) {
     const laptop = new Laptop(t, platform);
     const lease = await laptop.acquire();
     await laptop.advance(10);
-    laptop.wallShiftMs += HOUR_MS;
+    laptop.wallShiftMs += 5000;
     assert.equal(lease.state, "uncertain");
     assert.equal(lease.remainingMs, 9480);
     await laptop.advance(2);
@@ -193,7 +268,7 @@ for (const platform of ["linux", "darwin"] as const) {
     laptop.rule = (r) => ({ ...laptop.success(r), delayMs: 20 });
     const acquired = laptop.client.acquire("x");
     await laptop.advance(1000, () => laptop.of("acquire").length > 0);
-    laptop.wallShiftMs += HOUR_MS;
+    laptop.wallShiftMs += 4000;
     assert.equal((await laptop.settle(acquired)).state, "held");
     assert.equal(laptop.of("renew").length, 1);
   });
@@ -205,7 +280,7 @@ test("the response to a request from before a gain leaves the lease uncertain", 
   laptop.rule = (r) => ({ ...laptop.success(r), delayMs: 20 });
   await laptop.advance(4000, () => laptop.of("renew-many").length > 0);
   laptop.rule = always("renew-many", "silence");
-  laptop.wallShiftMs += HOUR_MS;
+  laptop.step(4000, 4000, 4000);
   await laptop.advance(500);
   assert.equal(lease.state, "uncertain");
 });
@@ -226,9 +301,9 @@ test("pauses around the readings of the wall clock do not add up to a gain", asy
   const laptop = new Laptop(t, "darwin");
   const lease = await laptop.acquire(HOUR_MS);
   let calls = 0;
-  Date.now = () => {
+  clocks.wall = () => {
     if (++calls % 3 === 0) laptop.now += 1000;
-    const wall = laptop.now + laptop.wallShiftMs;
+    const wall = laptop.wallTime;
     if (calls % 3 === 1) laptop.now += 1000;
     return wall;
   };
@@ -238,9 +313,11 @@ test("pauses around the readings of the wall clock do not add up to a gain", asy
 
 for (const sampleFirst of [false, true]) {
   const when = sampleFirst ? "end" : "start";
-  test(`a suspension at the ${when} of a reading of the uptime counts`, async (t) => {
+  test(`a suspension at the ${when} of a reading of the uptime counts once`, async (t) => {
     const laptop = new Laptop(t, "linux");
     const lease = await laptop.acquire();
+    const longer = await laptop.acquire(HOUR_MS);
+    const end = laptop.now + longer.remainingMs;
     const { uptime } = os;
     os.uptime = () => {
       os.uptime = uptime;
@@ -250,6 +327,8 @@ for (const sampleFirst of [false, true]) {
     };
     await laptop.advance(2000, () => os.uptime === uptime);
     assert.equal(lease.state, "lost");
+    await laptop.advance(2000);
+    assertLeft(longer, end - 10_000 - laptop.now);
   });
 }
 
@@ -262,9 +341,9 @@ test("checks of a held lease do not read the uptime", async (t) => {
 });
 
 const wallClocks: Record<string, (laptop: Laptop) => number> = {
-  "is right": (laptop) => laptop.now + laptop.wallShiftMs,
+  "is right": (laptop) => laptop.wallTime,
   "is frozen": () => 0,
-  "gains an hour every second": (laptop) => laptop.now + Math.floor(laptop.now / 1000) * HOUR_MS,
+  "gains 4 s every second": (laptop) => laptop.now + Math.floor(laptop.now / 1000) * 4000,
 };
 for (const readingMs of [2, 30, 200]) {
   for (const [behavior, wall] of Object.entries(wallClocks)) {
@@ -273,7 +352,7 @@ for (const readingMs of [2, 30, 200]) {
       const lease = await laptop.acquire();
       laptop.readings = 0;
       laptop.readingMs = readingMs;
-      Date.now = () => wall(laptop);
+      clocks.wall = () => wall(laptop);
       for (const end = laptop.now + 12_000; laptop.now < end;) {
         await laptop.advance(50);
         lease.check();
@@ -291,7 +370,7 @@ for (const readingMs of [2, 30, 200]) {
     laptop.readingMs = readingMs;
     await laptop.advance(2000, () => laptop.readings > 0);
     const deadline = laptop.now + lease.remainingMs;
-    laptop.wallShiftMs += HOUR_MS;
+    laptop.step(3400, 4100);
     assert.equal(lease.state, "uncertain");
     assert.equal(lease.remainingMs, deadline - laptop.now);
     laptop.suspend(10_000);
@@ -324,12 +403,11 @@ test("the first check reports a short suspension after one slow reading of the u
   assert.equal(lease.state, "lost");
 });
 
-test("renewals stay regular if fake timers set the monotonic clock back", async (t) => {
-  const laptop = new Laptop(t, "linux");
-  const lease = await laptop.acquire();
-  await laptop.advance(4000);
-  performance.now = () => laptop.now - 60_000;
-  await laptop.advance(10_000);
-  assert.equal(lease.state, "held");
-  assert.equal(laptop.of("renew-many").length, 4);
+test("the fake clocks of a test do not move the client's clock", (t) => {
+  const before = now();
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() + HOUR_MS });
+  t.mock.method(performance, "now", () => 2 * HOUR_MS);
+  const lead = wallLead();
+  assert.ok(now() - before < 60_000, "the fake clocks were taken for a suspension");
+  assert.ok(wallLead() - lead < 60_000, "the fake Date was taken for a step");
 });
