@@ -182,4 +182,4 @@ say "" "A lease with a TTL of $ttl ms lasted:" \
   "  $back ms   when it jumped an hour back" \
   "  $fast ms   when the leader's lease clock ran twice as fast" \
   "  $lasted ms   when the leader crashed after 1 s"
-end_lab "Leases depend on the monotonic clocks of the leader and the holder. Wall clocks have no effect on them."
+end_lab "Leases depend on the monotonic clocks of the leader and the holder. The leader's wall clock has no effect."
