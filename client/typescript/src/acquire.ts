@@ -22,7 +22,7 @@ import type { Reply } from "./cluster.js";
 import type { Terms } from "./config.js";
 import { InvalidArgument, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable } from "./errors.js";
 import { type Claim, kindOf } from "./holdings.js";
-import { deadline, HeldLease } from "./lease.js";
+import { HeldLease, timeLeft } from "./lease.js";
 import { RESTORED } from "./pin.js";
 import { list } from "./read.js";
 import { Renewer } from "./renewer.js";
@@ -189,7 +189,7 @@ export class Acquirer {
     for (let round = 0; ; round++) {
       const reply = await this.session.cluster.callNow(call, api.renew(granted.value));
       if (reply.life !== granted.life) throw new LeaseLost("restored", RESTORED);
-      if (now() < deadline(reply.sentAt, reply.value.ttlMs)) return reply;
+      if (timeLeft(reply.sentAt, reply.sentSleep, reply.value.ttlMs) > 0) return reply;
       await sleep(backoff(round), call.signal);
     }
   }
@@ -209,7 +209,8 @@ export class Acquirer {
       if (ending && ending.token >= token) throw lost(ending.code, ending.reason);
     }
     if (reply.life !== this.session.cluster.pin.identity?.life) throw lost("restored", RESTORED);
-    if (now() >= deadline(reply.sentAt, ttlMs)) throw lost("deadline_passed", "it came too late");
+    const leftMs = timeLeft(reply.sentAt, reply.sentSleep, ttlMs);
+    if (leftMs <= 0) throw lost("deadline_passed", "it came too late");
 
     const lease = new HeldLease(this.session, reply);
     lease.onUnreleased = () => this.#abandon(body);

@@ -35,9 +35,12 @@ import { splitSlot } from "./slots.js";
 import { at, backoff, keepAlive, now, presumedSleep, sleep, waitFor, wallLead } from "./time.js";
 import type { Lease, LeaseState } from "./types.js";
 
-/** The margin covers clocks that run at different rates, and the time that the work needs to stop. */
-export function deadline(sentAt: number, ttlMs: number): number {
-  return sentAt + ttlMs - (ttlMs / 20 + 10);
+/** Returns the time until the deadline of a grant that a request has made or renewed. */
+export function timeLeft(sentAt: number, sentSleep: number, ttlMs: number): number {
+  // The margin covers clocks that run at different rates, and the time that the work needs to stop.
+  const deadline = sentAt + ttlMs - (ttlMs / 20 + 10);
+  const time = now(); // first, because it may find a jump
+  return deadline - time - (presumedSleep() - sentSleep);
 }
 
 export class HeldLease implements Lease {
@@ -104,7 +107,7 @@ export class HeldLease implements Lease {
     return Promise.allSettled(leases.map((lease) => lease.release()));
   }
 
-  /** Is `confirmedAt`, or earlier by the steps of the wall clock since then. */
+  /** Is `confirmedAt`, or earlier if the wall clock suggests a suspension since then. */
   get presumedAt(): number {
     return Math.min(this.confirmedAt, this.#confirmedByWall - wallLead());
   }
@@ -116,7 +119,7 @@ export class HeldLease implements Lease {
 
   get remainingMs(): number {
     this.#readClock();
-    return this.#end ? 0 : Math.max(Math.floor(deadline(this.confirmedAt, this.ttlMs) - now()), 0);
+    return this.#end ? 0 : Math.max(Math.floor(this.#timeLeft()), 0);
   }
 
   get signal(): AbortSignal {
@@ -199,15 +202,19 @@ export class HeldLease implements Lease {
     await change;
   }
 
+  #timeLeft(): number {
+    return timeLeft(this.confirmedAt, this.#confirmedSleep, this.ttlMs);
+  }
+
   #readClock(): void {
-    if (this.#end || now() < deadline(this.confirmedAt, this.ttlMs)) return;
+    if (this.#end || this.#timeLeft() > 0) return;
     const message = `no renewal was confirmed in time (${this.#whyOverdue()})`;
     this.lose("deadline_passed", message, this.trouble);
   }
 
   /** Names a jump of the wall clock only if the deadline would not have passed without it. */
   #whyOverdue(): string {
-    const overdueMs = now() - deadline(this.confirmedAt, this.ttlMs);
+    const overdueMs = -this.#timeLeft();
     const jumpMs = presumedSleep() - this.#confirmedSleep;
     const trouble = this.trouble?.message;
     if (jumpMs <= overdueMs) return trouble ?? "the process may have been paused or blocked";
@@ -225,7 +232,7 @@ export class HeldLease implements Lease {
     this.ttlMs = Math.min(this.ttlMs, ttlMs);
     this.trouble = undefined;
     this.#cancelTimer?.();
-    this.#cancelTimer = at(deadline(this.confirmedAt, this.ttlMs), () => this.#readClock());
+    this.#cancelTimer = at(this.#timeLeft() + now(), () => this.#readClock());
     this.onConfirmed?.();
   }
 
@@ -268,7 +275,7 @@ export class HeldLease implements Lease {
       }
       // The grant may have ended after the program let go of it: by an earlier attempt of this
       // release, or because the release took until the end of the TTL. Neither is a loss.
-      const late = now() >= deadline(this.confirmedAt, this.ttlMs);
+      const late = this.#timeLeft() <= 0;
       const how = refusalOf(error)?.how; // "" if the server has forgotten the grant
       if (call.mayHaveArrived || (late && (how === "expired" || how === ""))) return;
       this.#lossThrown = true;

@@ -7,9 +7,11 @@
 //   measured     Linux's uptime shows it too, so it is a suspension. now() adds it, and it counts
 //                like a blocked event loop, also toward a deadline.
 //   presumed     It is the unmeasured part of a jump: a single gain of more than LONGEST_STEP_MS.
-//                It counts as a suspension too, although someone may have set the clock.
-//   a step       It is unmeasured and smaller, so it may be a correction. wallLead() adds it, and
-//                it can make a lease uncertain and its renewal due, but never ends the lease.
+//                presumedSleep() adds it, and it counts toward the deadline of a lease. It ends no
+//                call and no wait, because someone may have set the clock.
+//   a step       It is unmeasured and smaller, so it may be a correction. It never ends a lease.
+//
+// wallLead() adds the last two kinds, which can make a lease uncertain and its renewal due.
 //
 // Setting the wall clock back counts as nothing. The races:
 //
@@ -32,7 +34,8 @@ import vm from "node:vm";
 
 /** The real clocks. A program's tests replace the globals, but not the Date of another context. */
 export const clocks = {
-  monotonic: performance.now.bind(performance),
+  // A spy replaces the method on the object, and must not be bound for the life of the process.
+  monotonic: (Object.getPrototypeOf(performance) as typeof performance).now.bind(performance),
   wall: vm.runInNewContext("Date.now") as () => number,
 };
 
@@ -48,7 +51,7 @@ let baseline = Infinity;
 /** The totals of all gains, and of the jumps among them. No total in this file ever falls. */
 let gainedMs = 0;
 let jumpedMs = 0;
-/** The totals of all suspensions, and of the presumed suspensions among them. */
+/** The totals of the measured and of the presumed suspensions. */
 let suspendedMs = 0;
 let presumedMs = 0;
 let reading = readUptime();
@@ -110,12 +113,12 @@ function measure(time: number): void {
   const measured = Math.min(sleptMs, gainedMs - previous.gainedMs);
   const unmeasured = reading.jumpedMs - previous.jumpedMs - measured;
   const presumed = unmeasured > MIN_GAIN_MS ? unmeasured : 0;
-  suspendedMs += measured + presumed;
+  suspendedMs += measured;
   presumedMs += presumed;
   if (measured + presumed > 0) for (const wake of watchers) wake();
 }
 
-/** Returns the time of the monotonic clock with all suspensions, in milliseconds. */
+/** Returns the time of the monotonic clock with the measured gains, in milliseconds. */
 export function now(): number {
   const time = readWall();
   if (gainedMs === reading.gainedMs) return time + suspendedMs;
@@ -123,7 +126,7 @@ export function now(): number {
   return clocks.monotonic() + suspendedMs;
 }
 
-/** Returns the total of the steps, as of the latest call of now(). */
+/** Returns the total of the unmeasured gains, as of the latest call of now(). */
 export function wallLead(): number {
   return gainedMs - suspendedMs;
 }

@@ -113,6 +113,16 @@ for (const reading of [1, 2, 3, 4]) {
   });
 }
 
+test("a jump ends no call, because the clock may have been set", async (t) => {
+  const laptop = new Laptop(t, "linux");
+  laptop.rule = always("acquire", "silence");
+  const acquired = laptop.client.acquire("slow");
+  await laptop.advance(100);
+  laptop.rule = () => undefined;
+  laptop.step(HOUR_MS);
+  assert.equal((await laptop.settle(acquired)).state, "held");
+});
+
 test("a loss names no jump that did not decide it", async (t) => {
   const laptop = new Laptop(t, "linux");
   const namesNoJump = (error: Error) => !error.message.includes(JUMP);
@@ -410,4 +420,11 @@ test("the fake clocks of a test do not move the client's clock", (t) => {
   const lead = wallLead();
   assert.ok(now() - before < 60_000, "the fake clocks were taken for a suspension");
   assert.ok(wallLead() - lead < 60_000, "the fake Date was taken for a step");
+});
+
+test("a spy that exists during the import does not become the client's clock", async (t) => {
+  t.mock.method(performance, "now", () => -1);
+  const again = new URL("../src/time.js?again", import.meta.url).href;
+  const imported = (await import(again)) as { clocks: typeof clocks };
+  assert.ok(imported.clocks.monotonic() > 0, "the client has kept the spy");
 });
