@@ -46,11 +46,8 @@ func openDirectory(path string) (*directory, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, err
 	}
-	path, err := filepath.Abs(path)
+	path, err := dirsync.Resolve(path)
 	if err != nil {
-		return nil, err
-	}
-	if path, err = filepath.EvalSymlinks(path); err != nil {
 		return nil, err
 	}
 	entries, err := os.ReadDir(path)

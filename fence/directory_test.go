@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -126,6 +127,21 @@ func TestOpenGuard_StaysWithItsDirectoryAfterChdir(t *testing.T) {
 	if err := g.Check("doc", 6); !errors.Is(err, fence.ErrStale) {
 		t.Errorf("in another working directory, a stale token gave %v", err)
 	}
+}
+
+func TestOpenGuard_FindsTheSameDirectoryThroughASymbolicLink(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows removes .. before it follows a link")
+	}
+	root := t.TempDir()
+	release, link := filepath.Join(root, "releases", "v1"), filepath.Join(root, "current")
+	if err := errors.Join(os.MkdirAll(release, 0o700), os.Symlink(release, link)); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(release)
+	openGuard(t, "../marks")
+	t.Chdir(link)
+	wantLocked(t, "../marks", "in a link to the same working directory")
 }
 
 func TestOpenGuard_DamagedMark_RefusesEveryTokenAndLogsTheFile(t *testing.T) {

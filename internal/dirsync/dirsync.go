@@ -38,10 +38,7 @@ var Flush = func(path string) error {
 // too, because an earlier process may have created them, so it fsyncs all of them. It skips an
 // ancestor that this process may not read, or whose file system has no fsync.
 func FlushAncestors(path string) error {
-	path, err := filepath.Abs(path)
-	if err == nil {
-		path, err = filepath.EvalSymlinks(path)
-	}
+	path, err := Resolve(path)
 	for err == nil && path != filepath.Dir(path) {
 		path = filepath.Dir(path)
 		err = Flush(path)
@@ -50,4 +47,21 @@ func FlushAncestors(path string) error {
 		}
 	}
 	return err
+}
+
+// Resolve returns the absolute path of an existing file, without symbolic links.
+func Resolve(path string) (string, error) {
+	var err error
+	if runtime.GOOS == "windows" {
+		path, err = filepath.Abs(path)
+	} else if !filepath.IsAbs(path) {
+		// Abs would remove "link/.." as text, but Unix first follows the link, which may be in $PWD.
+		var workingDir string
+		workingDir, err = os.Getwd()
+		path = workingDir + "/" + path
+	}
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(path)
 }
