@@ -69,7 +69,7 @@ func (pr *proposer) splitBatch(batch []*proposal, dequeuedAt time.Time) (first, 
 		case lease.Write:
 			name = c.Register
 			depends = fenced[name] && c.OmitsToken()
-			fenced[name] = fenced[name] || pr.mayFence(c)
+			fenced[name] = fenced[name] || pr.mayFence(c, changed)
 		default:
 			name = lease.ChangedBy(c)
 			depends = changed[name] && pr.reclaimsCurrentGrant(p)
@@ -94,13 +94,17 @@ func omitsToken(p *proposal) bool {
 }
 
 // mayFence reports whether c could be the first write with a token that its register accepts.
-func (pr *proposer) mayFence(c lease.Write) (may bool) {
+// changed holds the leases that the proposals before c may change.
+func (pr *proposer) mayFence(c lease.Write, changed map[string]bool) (may bool) {
 	if c.Token == 0 {
 		return false
 	}
+	base, _ := lease.SplitSlot(c.Lease)
 	pr.node.machine.View(func(t *lease.Table) {
-		willBeRefused := c.Lease != "" && hasEnded(t, c.Lease, c.Token)
-		may = !willBeRefused && !t.IsFenced(c.Register)
+		isLive := t.Get(c.Lease).Live(c.Token) != nil
+		mayBecomeLive := changed[base] && !hasEnded(t, c.Lease, c.Token)
+		mayBeAccepted := c.Lease == "" || isLive || mayBecomeLive
+		may = mayBeAccepted && !t.IsFenced(c.Register)
 	})
 	return may
 }
