@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"leasehold/cluster/internal/membership"
 	"leasehold/lease"
 )
 
@@ -24,10 +25,30 @@ func (n *Node) Write(ctx context.Context, c lease.Write) (Outcome, error) {
 	if err := l.checkToken(ctx, c); err != nil {
 		return Outcome{}, err
 	}
+	if err := n.checkLife(c); err != nil {
+		return Outcome{}, err
+	}
 	if err := l.checkFirstWrite(ctx, c); err != nil {
 		return Outcome{}, err
 	}
 	return l.write(ctx, &proposal{command: c})
+}
+
+// checkLife refuses a token from before a restore. The restore has raised the marks of the fenced registers,
+// but any other register may have accepted its first token after the backup. If the write names a lease,
+// the state machine refuses the token, because the restore has ended its grant.
+func (n *Node) checkLife(c lease.Write) (err error) {
+	if c.Token == 0 || c.Lease != "" {
+		return nil
+	}
+	founders := n.replica.Identity().Founders
+	n.machine.View(func(t *lease.Table) {
+		restoredAt := membership.RestoredAt(membership.LifeID(founders, t.ClusterID()))
+		if c.Token <= restoredAt && !t.IsFenced(c.Register) {
+			err = fmt.Errorf("%w: token %d is from before the cluster was restored", ErrEarlierLife, c.Token)
+		}
+	})
+	return err
 }
 
 // checkFirstWrite refuses a write to a register that does not exist yet, if the write names a lease

@@ -196,6 +196,7 @@ func TestNode_Write_WithoutToken_SharesACommit(t *testing.T) {
 		var commands []lease.Command
 		for range 50 {
 			commands = append(commands, write("fenced", "v", 1, ""), write("fenced", "v", 0, ""), write("r", "late", old.Token, "a"), forgetful())
+			commands = append(commands, write("r", "of another cluster", 1<<40, "a"), forgetful())
 		}
 		slowDisks(c, flush, c.Running()...)
 		begun := time.Now()
@@ -243,4 +244,28 @@ func TestRestore_OnlyFencedRegistersRequireAToken(t *testing.T) {
 	if err := p.table.RequireToken(write("plain", "w", 0, "")); err != nil {
 		t.Errorf("a write without a token to a register that never had a token got %v, want no error", err)
 	}
+}
+
+// Each register accepts its first token after the backup, so the backup does not show that it is fenced.
+func TestRestore_EveryRegisterRefusesEarlierTokens(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n := c.Leader()
+		mustWrite(t, n, write("r", "seed", 0, ""))
+		backup := backupOf(t, n)
+		old := mustAcquire(t, n, acquire("a", "h", "1", time.Hour))
+		for _, id := range c.Running() {
+			c.Crash(id)
+		}
+
+		n = servingStranger(t, c, "n9", "n9:8000", restoreBackup(t, backup(), "n9", "n9:8000"))
+		for _, name := range []string{"r", "missing"} {
+			if _, err := n.Write(ctx, write(name, "old", old.Token, "")); !errors.Is(err, cluster.ErrEarlierLife) {
+				t.Errorf("a write to %s with a token from before the restore returned %v, want ErrEarlierLife", name, err)
+			}
+		}
+		expectValue(t, n, "seed")
+		mustWrite(t, n, forgetful())
+		mustWrite(t, n, write("r", "new", mustAcquire(t, n, acquire("a", "h", "2", time.Hour)).Token, ""))
+	})
 }

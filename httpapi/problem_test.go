@@ -189,7 +189,7 @@ func TestProblemTable_EachRowIsReachable(t *testing.T) {
 		&plaintextError{}, kubeapi.ErrNotFound,
 		fmt.Errorf("%w: x", errUnauthenticated), fmt.Errorf("%w: x", errForbidden), fmt.Errorf("%w: x", errNotFound), &methodError{}, fmt.Errorf("%w: x", errBodyTimeout),
 		fmt.Errorf("%w: x", errBodyTooLarge), fmt.Errorf("%w: x", errNoRedirect), fmt.Errorf("%w: x", errNotReady), errPanic,
-		&writeError{&cluster.Unknown{Cause: errors.New("x")}}, &transferError{&cluster.Unknown{Cause: errors.New("x")}}, lease.ErrStaleToken, lease.ErrNotLive,
+		&writeError{&cluster.Unknown{Cause: errors.New("x")}}, &transferError{&cluster.Unknown{Cause: errors.New("x")}}, lease.ErrStaleToken, lease.ErrNotLive, cluster.ErrEarlierLife,
 		&revokeError{lease.ErrLost}, &removeError{&cluster.Unknown{Cause: lease.ErrLost}}, &cluster.LimitError{Code: cluster.TooManyRegisters}, &cluster.LimitError{Code: cluster.NotUpgraded},
 		&writeError{&cluster.LimitError{Code: wire.CodeQuotaExceeded}},
 		&writeError{refusal(nil, nil, lease.Event{Cause: lease.ErrStaleToken, Detail: "x"})},
