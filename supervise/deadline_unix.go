@@ -30,13 +30,13 @@ const (
 type validity struct {
 	ttl       time.Duration
 	end       time.Time
-	suspended bool // a suspension has moved the deadline since the latest renewal
+	suspended bool // a suspension of more than a second has moved the deadline since the latest renewal
 }
 
 // update records the current values. With the same TTL, only a suspension makes the deadline earlier.
 func (v *validity) update(ttl time.Duration, end time.Time) {
 	if !end.Equal(v.end) {
-		v.suspended = end.Before(v.end) && ttl == v.ttl
+		v.suspended = v.end.Sub(end) > time.Second && ttl == v.ttl
 	}
 	v.ttl, v.end = ttl, end
 }

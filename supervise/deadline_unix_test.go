@@ -45,6 +45,7 @@ func TestJob_NamesASuspensionOnlyIfItHasMovedTheDeadline(t *testing.T) {
 		want     bool
 	}{
 		"suspension":  {time.Second, 6 * time.Second, true},
+		"short pause": {time.Second, 20 * time.Millisecond, false},
 		"renewal":     {time.Second, -time.Second, false},
 		"shorter TTL": {time.Minute, time.Minute, false},
 	} {
