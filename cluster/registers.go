@@ -44,7 +44,9 @@ func (n *Node) checkLife(c lease.Write) (err error) {
 	founders := n.replica.Identity().Founders
 	n.machine.View(func(t *lease.Table) {
 		restoredAt := membership.RestoredAt(membership.LifeID(founders, t.ClusterID()))
-		if c.Token <= restoredAt && !t.IsFenced(c.Register) {
+		reg := t.Register(c.Register)
+		hasRaisedMark := reg != nil && reg.HighestToken > restoredAt
+		if c.Token <= restoredAt && !hasRaisedMark {
 			err = fmt.Errorf("%w: token %d is from before the cluster was restored", ErrEarlierLife, c.Token)
 		}
 	})

@@ -1327,7 +1327,7 @@ components:
         The register refused the write. Either the register has accepted a higher token, or the token does not belong
         to the live grant of the lease. In the second case, `how` and `index` say how the grant ended, if the cluster
         remembers the grant. The sender has lost the lease and must stop writing. If the register exists, it records
-        the refused write. A token from before a restore is refused too, but only a register that has a token records that.
+        the refused write. A token from before a restore is refused too, but only a register with a later token records that.
       headers: *commonHeaders
       content:
         application/problem+json:
