@@ -35,8 +35,10 @@ type validity struct {
 
 // update records the current values. With the same TTL, only a suspension makes the deadline earlier.
 func (v *validity) update(ttl time.Duration, end time.Time) {
-	if !end.Equal(v.end) {
-		v.suspended = v.end.Sub(end) > time.Second && ttl == v.ttl
+	if ttl != v.ttl || end.After(v.end) {
+		v.suspended = false
+	} else if v.end.Sub(end) > time.Second {
+		v.suspended = true
 	}
 	v.ttl, v.end = ttl, end
 }
