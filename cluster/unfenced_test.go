@@ -165,7 +165,7 @@ func TestNode_Write_WithoutToken_FirstTokenIsInTheLogOfTheNextLeader(t *testing.
 	})
 }
 
-// A token that is never committed is no reason for a refusal.
+// A token that is never committed causes no refusal.
 func TestNode_Write_WithoutToken_FirstTokenIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})

@@ -3,7 +3,7 @@
 All times and deadlines use `real_time`, which counts a sleep of the machine. But it misses the pause of a virtual
 machine such as WSL 2, after which only the wall clock moves forward. So on Linux, the client watches for such *gains*:
 
-* A gain is a *jump* if the wall clock has moved by more than `LONGEST_STEP` at once, including any part that
+* A gain is a *jump* if the wall clock has moved by more than `LONGEST_STEP` in one step, including any part that
   `real_time` has measured. A jump counts as a suspension, so it also brings the deadline of a lease nearer.
 * A smaller gain may be a correction. It makes a renewal due and a lease uncertain, but never ends a lease.
 
