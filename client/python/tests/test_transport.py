@@ -176,7 +176,7 @@ async def test_addresses_are_remembered_while_the_name_server_fails(monkeypatch)
 def test_each_address_of_a_name_is_a_server(node, monkeypatch, name):
     with socket.create_server(("127.0.0.2", 0)) as frozen:
         name_server(monkeypatch, lambda: [frozen.getsockname(), socket_address(node)])
-        with leasehold.Client("nodes.test:1", timeout=PATIENCE) as client:
+        with leasehold.Client("nodes.localhost:1", timeout=PATIENCE) as client:
             assert client.get(name).state == "free"
 
 
