@@ -188,7 +188,7 @@ check-others:
 	go -C web/browser test -timeout 30m -v .
 
 check-upgrade:
-	scripts/tests.sh nonempty go test -run TestUpgrade ./torture -upgrade
+	scripts/tests.sh nonempty go test -timeout 30m -run TestUpgrade ./torture -upgrade
 
 check-clients: build
 	scripts/client-python.sh test
