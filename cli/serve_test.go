@@ -183,8 +183,12 @@ func TestServe_ReachableNodeNeedsTLSAndKeysOrInsecure(t *testing.T) {
 	}
 }
 
-func TestServe_StaysAloneIfALostDiskWouldStartASecondCluster(t *testing.T) {
+func TestServe_HasOnlyFoundersIfAMinorityCouldFormASecondCluster(t *testing.T) {
+	const twoNodes = " --cluster n1=10.0.0.1:8001,n2=10.0.0.2:8001"
 	for flags, want := range map[string]bool{
+		"--address 10.0.0.1:8001" + twoNodes:                                      true,
+		"--address 10.0.0.1:8001 --join 10.0.0.2:8001" + twoNodes:                 true,
+		"--address 10.0.0.1:8001 --join 10.0.0.2:8001,10.0.0.3:8001" + twoNodes:   false,
 		"--address 10.0.0.1:8001 --cluster n1=10.0.0.1:8001":                      true,
 		"--address n1.example:8001 --cluster n1=n1.example:8001":                  true,
 		"--address 10.0.0.1:8001":                                                 false,
@@ -194,8 +198,8 @@ func TestServe_StaysAloneIfALostDiskWouldStartASecondCluster(t *testing.T) {
 		"--address localhost:8001 --cluster n1=localhost:8001":                    false,
 	} {
 		f, err := parseServe(t, "--id n1 --data d --insecure "+flags)
-		if got := f.config(nil).StaysAlone; err != nil || got != want {
-			t.Errorf("with %s, StaysAlone is %v, with the error %v; want %v", flags, got, err, want)
+		if got := f.config(nil).OnlyFounders; err != nil || got != want {
+			t.Errorf("with %s, OnlyFounders is %v, with the error %v; want %v", flags, got, err, want)
 		}
 	}
 }

@@ -365,30 +365,6 @@ func TestFormation_OtherInitialMembersGone_Joins(t *testing.T) {
 	})
 }
 
-// Initial members with different --cluster lists stop, and their errors show both lists.
-func TestFormation_DifferentLists(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := clustertest.Prepare(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-			if cfg.ID == "n1" {
-				cfg.Founders = append([]cluster.Peer(nil), cfg.Founders...)
-				cfg.Founders[2].Address = "elsewhere:8000"
-			}
-		}})
-		for _, id := range []string{"n1", "n2"} {
-			c.Start(id)
-		}
-		one, two := awaitFailure(t, c.Node("n1")), awaitFailure(t, c.Node("n2"))
-		for id, err := range map[string]error{"n1": one, "n2": two} {
-			for _, part := range []string{"a different list", "n3=n3:8000", "n3=elsewhere:8000"} {
-				if !strings.Contains(err.Error(), part) {
-					t.Errorf("%s stops with %q, want %q in it", id, err, part)
-				}
-			}
-			c.Close(id)
-		}
-	})
-}
-
 // The order of the nodes in --cluster does not matter.
 func TestFormation_OrderOfTheList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -412,7 +388,7 @@ func TestOpen_DiskOfAnotherNode(t *testing.T) {
 		c.Stop("n2")
 		c.SetDisk("n3", c.Disk("n2"))
 		before := c.Disk("n2").Identity()
-		if _, err := c.TryStart("n3"); err == nil || err.Error() != "the data belongs to node n2, but this node is n3" {
+		if _, err := c.TryStart("n3"); err == nil || !strings.HasPrefix(err.Error(), "the data belongs to node n2, but this node is n3") {
 			t.Errorf("starting n3 on the disk of n2 returned %v, want an error that names both nodes", err)
 		}
 		if after := c.Disk("n2").Identity(); after.ID != before.ID || after.Incarnation != before.Incarnation {

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -184,52 +185,46 @@ func TestJoin_CrashBeforeFirstEntry_RestartsWithoutJoin(t *testing.T) {
 	})
 }
 
-func TestJoin_NodeThatStaysAlone_RefusesOnlyASecondMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		staysAlone := true
-		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.StaysAlone = staysAlone && cfg.ID == "n1" }})
-		hasMembers := func(count int) func() bool {
-			return func() bool { return len(c.Leader().Members().Members) == count }
-		}
-		c.Add("n2")
-		n2 := c.Start("n2")
-		time.Sleep(5 * time.Second)
-		if waiting := n2.Status().Waiting; !hasMembers(1)() || !strings.Contains(waiting, "restart n1 without --cluster") {
-			t.Fatalf("n2 waits for %q, and the members are %+v; want n1 alone, and the remedy", waiting, c.Leader().Members())
-		}
+func TestJoin_ShortList_AdmitsNoOtherNodeAndCannotReturn(t *testing.T) {
+	for size, listed := range map[int]string{1: "n1", 2: "n1 and n2"} {
+		synctest.Test(t, func(t *testing.T) {
+			hasList := true
+			c := clustertest.New(t, size, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.OnlyFounders = hasList && cfg.ID != "n3" }})
+			c.Leader()
+			initial := c.Running()
+			c.Add("n3")
+			n3 := c.Start("n3")
+			time.Sleep(5 * time.Second)
+			if waiting := n3.Status().Waiting; len(c.Leader().Members().Members) != size || !strings.Contains(waiting, "restart "+listed+" without --cluster") {
+				t.Fatalf("n3 waits for %q, and the members are %+v; want only %s, and the remedy", waiting, c.Leader().Members(), listed)
+			}
 
-		c.Stop("n1")
-		staysAlone = false
-		c.Start("n1")
-		c.Until("n2 joins by itself", func() bool { return n2.Ready() == nil })
+			hasList = false
+			for _, id := range initial {
+				c.Stop(id)
+				c.Start(id)
+			}
+			c.Until("n3 joins by itself", func() bool { return n3.Ready() == nil })
 
-		// A cluster that has grown admits more members, whichever node leads.
-		c.Stop("n1")
-		staysAlone = true
-		c.Start("n1")
-		c.Add("n3")
-		c.Start("n3")
-		c.Until("n3 joins", hasMembers(3))
-	})
+			c.Stop("n1")
+			hasList = true
+			if _, err := c.TryStart("n1"); !errors.Is(err, cluster.ErrOutgrown) || !strings.Contains(err.Error(), "without --cluster") {
+				t.Fatalf("starting n1 with its old list returned %v, want ErrOutgrown and the remedy", err)
+			}
+			hasList = false
+			c.Start("n1")
+		})
+	}
 }
 
-func TestJoin_NodeThatStaysAlone_RemovesNoMemberThatItWouldNotAddAgain(t *testing.T) {
+func TestJoin_ShortList_AdmitsAListedNodeAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		staysAlone := false
-		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.StaysAlone = staysAlone && cfg.ID == "n1" }})
-		c.Add("n2")
-		n2 := c.Start("n2")
-		c.Until("n2 joins", func() bool { return n2.Ready() == nil })
-		c.Stop("n2")
-		c.Stop("n1")
-		staysAlone = true
-		c.Start("n1")
+		c := clustertest.New(t, 2, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.OnlyFounders = true }})
+		transfer(t, c, "n1")
+		mustRemove(t, c.Leader(), "n2")
+		c.Close("n2")
 		c.Wipe("n2")
-		c.Start("n2") // would displace the non-voter
-		time.Sleep(5 * time.Second)
-		if members := c.Leader().Members().Members; len(members) != 2 {
-			t.Errorf("the members are %+v, want n1 and n2", members)
-		}
-		c.Close("n2") // it cannot catch up
+		c.Start("n2")
+		untilMembers(c, "n1 voter, n2 nonvoter")
 	})
 }

@@ -34,7 +34,7 @@ func (n *Node) membershipConfig() membership.Config {
 	return membership.Config{
 		Founders:      n.cfg.founders(),
 		Join:          n.cfg.Join,
-		StaysAlone:    n.cfg.StaysAlone,
+		OnlyFounders:  n.cfg.OnlyFounders,
 		Keys:          n.cfg.Keys,
 		UsesTLS:       n.cfg.TLS != nil,
 		FailoverBound: n.cfg.FailoverBound(),

@@ -233,14 +233,25 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 			p.mu.Unlock()
 			l.succeeded(p.node)
 		} else if ctx.Err() == nil {
-			if oserr.Is(err, syscall.ECONNREFUSED) {
-				p.mu.Lock()
-				l.contact.ConnRefusedAt = time.Now()
-				p.mu.Unlock()
-			}
+			p.mu.Lock()
+			l.recordFailureLocked(err)
+			p.mu.Unlock()
 			l.failed(p.node, err)
 		}
 		timer.Reset(pauseAfterProbe(asked))
+	}
+}
+
+// recordFailureLocked records what a failed probe shows about the peer's address.
+func (l *link) recordFailureLocked(err error) {
+	if oserr.Is(err, syscall.ECONNREFUSED) {
+		l.contact.ConnRefusedAt = time.Now()
+	}
+	if refused, ok := errors.AsType[*transport.RefusedError](err); ok {
+		h := refused.From
+		if isEmpty := h.Founders == nil && !h.Formed; isEmpty && h.Address == l.peer.Address {
+			l.contact.EmptiedAt = time.Now()
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ func (d *directory) hasReportedDamage(node string) bool {
 // whyDataIsLost returns a node's explanation if it waits for an operator because it has lost its data
 // directory, and otherwise "".
 func whyDataIsLost(s wire.Status) string {
-	if strings.Contains(s.Waiting, " members remove ") {
+	if strings.Contains(s.Waiting, " is a member with another data directory") {
 		return s.Waiting
 	}
 	return ""

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -56,9 +57,18 @@ const (
 	joinTimeout = 2 * time.Second
 )
 
-// join makes one attempt to become a member. It returns what this node is waiting for, or "" if the
-// node is now a member.
-func (m *Manager) join(ctx context.Context, addresses []string) (waiting string, err error) {
+// join makes one attempt to become a member of the cluster that probes have found. It returns what this
+// node is waiting for, or "" if the node is now a member.
+func (m *Manager) join(ctx context.Context, found []probeResponse) (waiting string, err error) {
+	var addresses []string
+	for _, r := range found {
+		first, h := found[0].hello, r.hello
+		if h.ClusterID != first.ClusterID && !shareFounder(first.Founders, h.Founders) { // Two lives settle this themselves (life.go).
+			return fmt.Sprintf("%s at %s and %s at %s belong to different clusters; give this node the addresses of only one cluster",
+				first.ID, first.Address, h.ID, h.Address), nil
+		}
+		addresses = append(addresses, r.dialAddress())
+	}
 	admitted, waiting, err := m.requestAdmission(ctx, addresses)
 	if admitted == nil {
 		return waiting, err
@@ -179,6 +189,7 @@ func (m *Manager) requestAdmission(ctx context.Context, addresses []string) (_ *
 		case err != nil:
 			waiting = cmp.Or(waiting, err.Error())
 		case response.Index != 0:
+			m.node.Log.Info("admitted to a cluster", "cluster_id", from.ClusterID, "by", from.ID, "members", strings.Join(from.Members, ","))
 			return &admission{response.Index, from}, "", nil
 		case response.RunningAt != "" && m.nextIncarnation.Load() != nil:
 			// If this copy kept waiting, it would replace the member at the member's next restart.

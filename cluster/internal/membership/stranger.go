@@ -56,6 +56,9 @@ func (m *Manager) checkResponder(address string, h transport.Hello) error {
 	if slices.Contains(cfg.Join, address) && (h.Founders == nil || len(cfg.Founders) < 2 || slices.ContainsFunc(cfg.Founders, knows)) {
 		return nil
 	}
+	if h.Incarnation == m.node.Identity().Incarnation {
+		return errors.New("that address leads to this node itself, so check --id and --address")
+	}
 	return fmt.Errorf("the node at that address is %s with the address %s", h.ID, h.Address)
 }
 

@@ -36,6 +36,9 @@ type Contact struct {
 	// ConnRefusedAt is when the peer's address last refused a TCP connection, or zero if the peer
 	// has responded since.
 	ConnRefusedAt time.Time
+	// EmptiedAt is when a node with an empty data directory last refused a probe at the peer's
+	// address, or zero if the peer has responded since.
+	EmptiedAt time.Time
 	// EarlierIndex is the peer's last log index according to the response before Hello, or 0.
 	EarlierIndex uint64
 	// Committed is this node's commit index when the last probe was sent.
@@ -62,6 +65,11 @@ func (c Contact) WorkTime() time.Duration {
 
 // IsReachable reports whether the peer has responded recently.
 func (c Contact) IsReachable() bool { return !c.Heard.IsZero() && c.Ago() < ReachableFor }
+
+// IsEmptied reports whether a node with an empty data directory runs in the peer's place.
+func (c Contact) IsEmptied() bool {
+	return !c.EmptiedAt.IsZero() && time.Since(c.EmptiedAt) < ReachableFor
+}
 
 // Sleep waits for d, and returns an error if ctx ends first.
 func Sleep(ctx context.Context, d time.Duration) error {
