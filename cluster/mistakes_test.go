@@ -32,6 +32,8 @@ type room struct {
 	nodes map[string]*cluster.Node // by machine
 	disks map[string]*clustertest.Disk
 
+	isOffLoopback bool // a short list has the effect that it has on real machines
+
 	mu      sync.Mutex        // guards screens
 	screens map[string]string // the log of each machine's latest start, and the error that ended it
 }
@@ -92,6 +94,7 @@ func (r *room) start(machine string, c command) {
 	cfg := cluster.DefaultConfig()
 	cfg.ID, cfg.Address, cfg.Founders, cfg.Join, cfg.Disk = c.id, c.address, parseList(c.list), strings.Fields(c.join), c.disk
 	cfg.Network, cfg.Logger = r.net.Host(machine), hclog.New(&hclog.LoggerOptions{Output: out})
+	cfg.OnlyFounders = r.isOffLoopback && len(cfg.Founders) > 0 && len(cfg.Founders) < 3
 	if c.bind {
 		cfg.Bind = machine
 	} else if host, _, _ := strings.Cut(machine, ":"); strings.HasPrefix(c.address, host+":") { // another port of the machine
@@ -204,10 +207,10 @@ func TestFormation_OneMistake_StopsOnlyThatNode(t *testing.T) {
 		"swapped entries of peers":   {mistake: withList("n1=a3:1,n2=a2:1,n3=a1:1"), says: "where this node's --cluster has n1=a3:1,n3=a1:1", othersSay: "the list of n2 has n1=a3:1,n3=a1:1"},
 		"swapped with the own entry": {mistake: withList("n1=a2:1,n2=a1:1,n3=a3:1"), says: "gives n2 the address a1:1"},
 
-		"address of the next group":    {mistake: withList("n1=a1:1,n2=a2:1,n3=b3:1"), says: "Correct the entry n3=b3:1", othersSay: "the list of n2 has n3=b3:1"},
-		"address of its other member":  {mistake: withList("n1=a1:1,n2=a2:1,n3=b1:1"), says: "Correct the entry n3=b1:1"},
-		"address of a single node":     {mistake: withList("n1=c1:1,n2=a2:1,n3=a3:1"), says: "Correct the entry n1=c1:1"},
-		"surplus entry of that group":  {mistake: withList(ourList + ",n4=b1:1"), says: "Correct the entry n4=b1:1"},
+		"address of the next group":    {mistake: withList("n1=a1:1,n2=a2:1,n3=b3:1"), says: "Check the entry n3=b3:1", othersSay: "the list of n2 has n3=b3:1"},
+		"address of its other member":  {mistake: withList("n1=a1:1,n2=a2:1,n3=b1:1"), says: "Check the entry n3=b1:1"},
+		"address of a single node":     {mistake: withList("n1=c1:1,n2=a2:1,n3=a3:1"), says: "Check the entry n1=c1:1"},
+		"surplus entry of that group":  {mistake: withList(ourList + ",n4=b1:1"), says: "Check the entry n4=b1:1"},
 		"list of that group, adjusted": {mistake: withList("n1=b1:1,n2=a2:1,n3=b3:1"), says: isTaken},
 		"--join of that group":         {mistake: command{id: "n2", address: "a2:1", join: "b1:1"}, says: isTaken, othersSay: "was started without --cluster"},
 
@@ -220,6 +223,7 @@ func TestFormation_OneMistake_StopsOnlyThatNode(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/starts first=%t", name, startsFirst), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					r, mistake := newRoom(t), tt.mistake
+					r.isOffLoopback = true
 					if tt.oldList != "" {
 						mistake.disk = r.lastWeek(tt.oldList)
 					}
@@ -263,7 +267,7 @@ func TestFormation_SameTypoInEveryList_JoinsNoOtherCluster(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			r.expectCluster(neighbor, "beside a group with a typo")
 			for _, machine := range []string{"a1:1", "a5:1"} {
-				r.expectScreen(machine, "n3 at b3:1 belongs to a cluster of other nodes", "!members remove")
+				r.expectScreen(machine, "n3 at b3:1 belongs to a cluster that this node's list does not name", "!members remove")
 			}
 		})
 	}
@@ -309,24 +313,95 @@ func TestFormation_WhileAVoterIsSilent_AdvisesNeitherRemovalNorDeletion(t *testi
 	})
 }
 
-// The other initial members have saved the incarnation of n3, so a start with a wrong ID must not replace it.
-func TestFormation_LateInitialMember_StartedWithAWrongID_IsStillAVoter(t *testing.T) {
+func TestJoin_NeighborsVoterIsRestarting_AdvisesNoRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoom(t)
-		r.disks["a3:1"] = clustertest.NewDisk()
-		r.disks["a3:1"].SetBefore(func(w clustertest.Write) error {
-			if w == clustertest.WriteFounders {
-				return errNoPower
-			}
-			return nil
-		})
-		r.startGroup(ourList)
+		r.startGroup(neighborList)
+		r.expectCluster(neighborList, "at first")
+		r.stop("b2:1")
 		time.Sleep(5 * time.Second)
-		r.stop("a3:1")
-		r.disks["a3:1"].SetBefore(nil)
-		r.start("a3:1", command{id: "n1", address: "a1:1", list: ourList})
-		r.expectScreen("a3:1", "cannot listen")
-		r.startGroup(ourList, "a1:1", "a2:1")
+		r.start("a2:1", command{id: "n2", address: "a2:1", join: "b1:1"})
+		time.Sleep(5 * time.Second)
+		r.expectScreen("a2:1", "That member is silent at b2:1; correct", "!members remove")
+	})
+}
+
+func TestFormation_PairWithTheAddressOfASingleNode_DoesNotJoinIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t)
+		r.startGroup("n1=c1:1")
+		r.isOffLoopback = true
+		r.startGroup("n1=c1:1,n2=a2:1", "c1:1")
+		time.Sleep(5 * time.Second)
+		r.expectScreen("a2:1", "Check the entry n1=c1:1")
+		r.expectCluster("n1=c1:1", "beside a pair with a typo")
+	})
+}
+
+// With its short list, the node would form a second cluster after the next loss of its disk.
+func TestJoin_ShortList_DoesNotJoinTheClusterThatHasOutgrownIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t)
+		r.startGroup("n1=a1:1")
+		r.start("a2:1", command{id: "n2", address: "a2:1", join: "a1:1"})
+		r.start("a3:1", command{id: "n3", address: "a3:1", join: "a1:1"})
+		time.Sleep(10 * time.Second)
+		r.stop("a1:1")
+		delete(r.disks, "a1:1")
+		r.isOffLoopback = true
+		r.startGroup("n1=a1:1")
+		time.Sleep(5 * time.Second)
+		for _, machine := range []string{"a2:1", "a3:1"} {
+			if n := r.nodes[machine]; n.Status().Role == cluster.Leader {
+				mustRemove(t, n, "n1")
+			}
+		}
+		time.Sleep(5 * time.Second)
+		r.expectScreen("a1:1", "instead of --cluster", "!admitted")
+
+		r.stop("a1:1")
+		r.start("a1:1", command{id: "n1", address: "a1:1", join: "a2:1"})
+		time.Sleep(5 * time.Second)
+		r.expectCluster(ourList, "with --join")
+	})
+}
+
+// Last week, a1 and b2 were in one group. The old directory on b2 expects a member at a1.
+func TestFormation_ClaimantJoinsAnotherCluster_NoLongerBlocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t)
+		const old = "n1=a1:1,n2=b2:1,n3=x3:1"
+		r.startGroup(old)
+		r.expectCluster(old, "last week")
+		time.Sleep(time.Second)
+		r.stop("a1:1")
+		r.stop("x3:1")
+		delete(r.disks, "a1:1")
+		r.startGroup(ourList, "a2:1", "a3:1")
+		time.Sleep(5 * time.Second)
+		if got := r.disks["a1:1"].Identity().Claimants; !slices.Equal(got, []string{"b2:1"}) {
+			t.Fatalf("a1 has saved the claimants %q, want b2", got)
+		}
+
+		r.stop("b2:1")
+		delete(r.disks, "b2:1")
+		r.startGroup(neighborList)
+		r.expectCluster(neighborList, "after the correction")
+		r.startGroup(ourList, "a1:1")
+		r.expectCluster(ourList, "after the correction of the other group")
+	})
+}
+
+// A copy of an unused directory, as in the image of a virtual machine, must not pass for the directory of a voter.
+func TestOpen_UnusedDirectoryWithAnotherID_GetsANewIncarnation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t)
+		r.start("a2:1", command{id: "n1", address: "a1:1", list: ourList})
+		before := r.disks["a2:1"].Identity()
+		r.startGroup(ourList)
 		r.expectCluster(ourList, "after the correction")
+		if after := r.disks["a2:1"].Identity(); before.ID != "n1" || after.ID != "n2" || after.Incarnation == before.Incarnation {
+			t.Errorf("the identity changed from %+v to %+v, want another ID and another incarnation", before, after)
+		}
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/raft"
+
 	"leasehold/cluster/internal/replica"
 	"leasehold/transport"
 )
@@ -15,9 +17,15 @@ import (
 // addresses may belong to another group's cluster, and a data directory may be left over from last week.
 
 // isListed reports whether a list of addresses names the cluster of the node that sent h: either its present
-// members or its initial members. One address in common is not enough, because it may be a typo.
+// members or its initial members.
 func (m *Manager) isListed(list []string, h transport.Hello) bool {
-	return m.agree(list, h.Members) || m.agree(list, slices.Collect(maps.Values(h.Listed)))
+	initial := slices.Collect(maps.Values(h.Listed))
+	// A short list has at most one other address, which may be a typo, so the cluster must know this node too.
+	knowsThisNode := slices.Contains(slices.Concat(h.Members, initial), m.node.Address)
+	if m.cfg.OnlyFounders && !knowsThisNode {
+		return false
+	}
+	return m.agree(list, h.Members) || m.agree(list, initial)
 }
 
 // agree reports whether two lists of addresses are equal, or have more than half of each list in common.
@@ -46,21 +54,21 @@ func (m *Manager) listedAddresses(responses []probeResponse) (list []string) {
 // describeUnlisted explains why this node does not join the cluster that a probe has found.
 func (m *Manager) describeUnlisted(r probeResponse) string {
 	h := r.hello
-	found := fmt.Sprintf("%s at %s belongs to a cluster of other nodes (%s)", h.ID, r.address, strings.Join(h.Members, ", "))
+	found := fmt.Sprintf("%s at %s belongs to a cluster that this node's list does not name (%s)", h.ID, r.address, strings.Join(h.Members, ", "))
 	for _, p := range m.cfg.Founders {
 		if p.Address == r.address {
-			return fmt.Sprintf("%s. Correct the entry %s=%s of --cluster; if that entry is right, then %s was started with an old data directory or a wrong list, or this node lacks --join",
+			return fmt.Sprintf("%s. Check the entry %s=%s of --cluster; if it is right, then %s was started with an old data directory or a wrong list, or this node lacks --join",
 				found, p.ID, p.Address, h.ID)
 		}
 	}
-	return found + ", and has expected a member at this node's address. Pass --join to join that cluster, or empty this node's data directory if no running cluster still expects it"
+	return found + ", and a node at that address once expected this node as a member. If this node does not belong to that cluster, empty its data directory, which has no data yet; otherwise it needs --join"
 }
 
 // warnIfListIsIgnored logs a warning if --cluster names another cluster than this node's data does.
 func (m *Manager) warnIfListIsIgnored() {
 	me := m.Introduce(m.node.Identity())
 	if len(m.cfg.Founders) > 0 && me.Formed && !m.isListed(m.listedAddresses(nil), me) {
-		m.node.Log.Warn("--cluster is ignored, because this node's data directory belongs to a cluster of other nodes; correct the list, or use an empty data directory to form a new cluster",
+		m.node.Log.Warn("--cluster is ignored, because it does not name the members in this node's data directory; either the list is outdated or spelled differently, or the directory is left over from another cluster",
 			"members", strings.Join(me.Members, ","))
 	}
 }
@@ -87,13 +95,18 @@ func (m *Manager) mayBeMember(id string) bool {
 	return !m.cfg.OnlyFounders || addressesByID(m.cfg.Founders)[id] != ""
 }
 
-// checkNotOutgrown refuses to start a node whose flags would form a second cluster if a minority lost its disks.
-func (m *Manager) checkNotOutgrown() error {
-	for _, id := range replica.NodeIDs(m.serversAtStart) {
+// checkNotOutgrown returns an error if this node's flags could form a second cluster beside these members.
+func (m *Manager) checkNotOutgrown(servers []raft.Server) error {
+	for _, id := range replica.NodeIDs(servers) {
 		if !m.mayBeMember(id) {
-			return fmt.Errorf("%w: %s is a member too, so the listed nodes would form a second cluster after losing their disks. Start this node without --cluster, or use an empty data directory if its cluster is obsolete",
+			return fmt.Errorf("%w: %s is a member too, so a minority with empty disks could form a second cluster. Start this node without --cluster, or use an empty data directory if its cluster is obsolete",
 				ErrOutgrown, id)
 		}
 	}
 	return nil
+}
+
+// hasOutgrown reports whether a node with this list must not join the cluster of the node that sent h.
+func (m *Manager) hasOutgrown(list []string, h transport.Hello) bool {
+	return m.cfg.OnlyFounders && slices.ContainsFunc(h.Members, func(address string) bool { return !slices.Contains(list, address) })
 }
