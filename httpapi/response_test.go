@@ -224,9 +224,31 @@ func TestServer_Welcome(t *testing.T) {
 			t.Errorf("%s is not mentioned", rt.pattern)
 		}
 	}
-	// zsh would take the brackets of an unquoted IPv6 address for a file pattern.
-	if want := "curl -L 'http://" + s.backend.Status().Address + "/v1/acquire' "; !strings.Contains(w.Body.String(), want) {
-		t.Errorf("want %q in:\n%s", want, w.Body)
+}
+
+func TestServer_Welcome_NamesTheHostOfTheRequestIfItIsOnlyText(t *testing.T) {
+	s := newServer(t, newFake())
+	own := "http://" + s.backend.Status().Address
+	for _, tc := range []struct{ host, header, value, want string }{
+		{host: "localhost:9001", want: "http://localhost:9001"},
+		{host: "[::1]:9001", want: "http://[::1]:9001"},
+		{host: "localhost", header: "X-Forwarded-Proto", value: "https", want: "https://localhost"},
+		{host: "localhost", header: "X-Forwarded-Host", value: "lab.example:8110", want: "http://lab.example:8110"},
+		{host: "", want: own},
+		{host: "a';date;'.localhost", want: own},
+		{host: "a[1-9].localhost", want: own},
+		{host: "localhost", header: "X-Forwarded-Host", value: "a@lab.example/b?", want: own},
+		{host: "localhost", header: "X-Forwarded-Proto", value: "file", want: own},
+	} {
+		r, w := httptest.NewRequest("GET", "/", nil), httptest.NewRecorder()
+		r.Host = tc.host
+		r.Header.Set(tc.header, tc.value)
+		s.ServeHTTP(w, r)
+		// zsh would take the brackets of an unquoted IPv6 address for a file pattern.
+		want := "curl -L '" + tc.want + "/v1/acquire' "
+		if _, got, _ := strings.Cut(w.Body.String(), "Try: "); !strings.HasPrefix(got, want) {
+			t.Errorf("for %+v, GET / responds with %d and suggests %q, want %q", tc, w.Code, got, want)
+		}
 	}
 }
 

@@ -271,3 +271,14 @@ func TestNodes_ReachesTheLastNodeOfAClusterThatItHasNotSeenBefore(t *testing.T) 
 		w.expect(200, `"id":"n3","address"`, "GET /v1/status", "")
 	})
 }
+
+func TestGateway_Welcome_NamesTheAddressThatTheClientHasUsed(t *testing.T) {
+	published := func(cfg *Config) { cfg.HostName, cfg.Insecure = "lab.example", true }
+	inWorld(t, options{gateway: published}, func(w *world) {
+		for _, call := range []string{"GET /", "GET /nodes/n2/", "GET /nodes/n2"} {
+			w.expect(200, "curl -L 'http://lab.example:8110/v1/acquire'", call, "", "Host", "lab.example:8110")
+			w.expect(200, "curl -L 'https://lab.example/v1/acquire'", call, "", "Host", "lab.example", "X-Forwarded-Proto", "https")
+			w.expect(200, "curl -L 'http://proxy.example/v1/acquire'", call, "", "X-Forwarded-Host", "proxy.example")
+		}
+	})
+}

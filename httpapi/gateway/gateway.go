@@ -9,6 +9,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -178,7 +179,7 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 	}
 	defer stop()
 	proxy := &httputil.ReverseProxy{
-		Rewrite:      func(p *httputil.ProxyRequest) { rewrite(p.Out, target, body, published) },
+		Rewrite:      func(p *httputil.ProxyRequest) { rewrite(p, target, body, published) },
 		Transport:    send,
 		ErrorHandler: g.writeError,
 		ErrorLog:     g.cfg.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
@@ -188,12 +189,16 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 }
 
 // rewrite turns a client's request into the request for a node.
-func rewrite(r *http.Request, target *url.URL, body []byte, published string) {
+func rewrite(p *httputil.ProxyRequest, target *url.URL, body []byte, published string) {
+	r := p.Out
 	r.URL = target // with the original query; ReverseProxy would drop a malformed parameter silently
 	setBody(r, body)
 	if published != "" {
 		r.Header.Set(browser.PublishedHeader, published)
 	}
+	// The node's example command must name the address that the client has used.
+	r.Header.Set("X-Forwarded-Host", cmp.Or(p.In.Header.Get("X-Forwarded-Host"), p.In.Host))
+	r.Header.Set("X-Forwarded-Proto", cmp.Or(p.In.Header.Get("X-Forwarded-Proto"), "http"))
 	// checkOrigin has checked these headers, and a node would refuse the gateway's origin.
 	r.Header.Del("Origin")
 	r.Header.Del("Sec-Fetch-Site")
