@@ -21,7 +21,9 @@ func (p *program) membersCommand() *urfave.Command {
 		Usage:     "show the members, and how many more failures the cluster tolerates",
 		UsageText: "leasehold members [--server HOST:PORT,…]",
 		Description: `Shows the leader's view of the members. SUFFRAGE says whether a member votes, ANSWERS
-whether it responds to the leader, and BEHIND how many committed log entries it lacks.
+whether it responds to the leader, and BEHIND how many committed log entries it lacks. The
+count of tolerated failures leaves out a voter that is stuck: it responds and lacks entries,
+but has made no progress for 10 seconds.
 
 There is no command to add a member. A node joins when it is started with --join. To replace
 a member, remove it, and start it again with an empty data directory and --join.`,
@@ -140,7 +142,7 @@ func (p *program) faultToleranceNote(c wire.Cluster, nodes []node) string {
 		needed = max(needed, n.status.StateLevel)
 	}
 	reachable := 0
-	var silent, tooOld []string
+	var silent, tooOld, stuck []string
 	for _, m := range c.Members {
 		switch {
 		case m.Suffrage != "voter":
@@ -148,13 +150,18 @@ func (p *program) faultToleranceNote(c wire.Cluster, nodes []node) string {
 			silent = append(silent, m.ID)
 		case m.Level != 0 && m.Level < needed:
 			tooOld = append(tooOld, m.ID)
+		case m.Waiting != "":
+			stuck = append(stuck, m.ID)
 		default:
 			reachable++
 		}
 	}
-	text := fmt.Sprintf("%d voters, %d reachable", c.Voters, reachable+len(tooOld))
+	text := fmt.Sprintf("%d voters, %d reachable", c.Voters, reachable+len(tooOld)+len(stuck))
 	if len(tooOld) > 0 {
 		text += fmt.Sprintf(" (%s cannot read the data until upgraded)", strings.Join(tooOld, " and "))
+	}
+	if len(stuck) > 0 {
+		text += fmt.Sprintf(" (%s cannot catch up)", strings.Join(stuck, " and "))
 	}
 	text += fmt.Sprintf(", a majority is %d: ", c.Majority)
 	switch spare := reachable - c.Majority; {

@@ -52,6 +52,17 @@ func TestFaultToleranceNote_DoesNotCountAVoterThatCannotReadTheData(t *testing.T
 	}
 }
 
+func TestFaultToleranceNote_DoesNotCountAStuckVoter(t *testing.T) {
+	c := wire.Cluster{Voters: 3, Majority: 2}
+	for id, waiting := range map[string]string{"n1": "", "n2": "is stuck", "n3": ""} {
+		c.Members = append(c.Members, wire.Member{ID: id, Suffrage: "voter", Reachable: new(true), Waiting: waiting})
+	}
+	const want = "3 voters, 3 reachable (n2 cannot catch up), a majority is 2: one more failure stops the cluster"
+	if got := new(program).faultToleranceNote(c, nil); got != want {
+		t.Errorf("the note is %q, want %q", got, want)
+	}
+}
+
 func TestFaultToleranceNote_DoesNotCountANonvoter(t *testing.T) {
 	voter := wire.Member{Suffrage: "voter", Reachable: new(true)}
 	nonvoter := wire.Member{Suffrage: "nonvoter", Reachable: new(true)}

@@ -180,6 +180,42 @@ type link struct {
 	refusal string           // the last refusal that was logged; used only by runLink
 
 	failingSince time.Time // zero if the last probe has succeeded; used only by runLink
+
+	confirmed  uint64    // the index that the peer had confirmed at its last response; guarded by peers.mu
+	progressAt time.Time // when the peer last made progress or had nothing to store; guarded by peers.mu
+}
+
+// stuckAfter is how long a follower may lack entries without making progress. It is long enough for a
+// request to time out and to be sent again.
+const stuckAfter = 10 * time.Second
+
+// stuckFor returns how long a follower has responded to probes without storing the entries that it lacks,
+// for example because its link drops large packets. It returns 0 if that time is shorter than stuckAfter.
+func (p *peers) stuckFor(id string) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.links[id]
+	if l == nil || !l.contact.IsReachable() || time.Since(l.progressAt) < stuckAfter {
+		return 0
+	}
+	return time.Since(l.progressAt)
+}
+
+// trackProgress updates progressAt when a peer responds, before l.contact changes. Only a leader can judge
+// progress, and only while the peer responds, so the time starts anew after an election or a silence.
+func (p *peers) trackProgress(l *link) {
+	n := p.node
+	confirmed, _ := n.shim.Confirmed(l.member)
+	lacksEntries := n.raft.State() == raft.Leader && confirmed < n.shim.StoredIndex()
+	receivedAt := n.shim.LastProgress(l.member) // a part of a snapshot or of a large request
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isAdvancing := confirmed != l.confirmed || receivedAt.After(l.progressAt)
+	if isAdvancing || !lacksEntries || !l.contact.IsReachable() {
+		l.progressAt = time.Now()
+	}
+	l.confirmed = confirmed
 }
 
 // nextContact returns the contact after another response. The probe was sent at the time asked, and
@@ -227,6 +263,7 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 			hello, err = l.sendProbe(ctx)
 		}
 		if err == nil {
+			p.trackProgress(l)
 			p.mu.Lock()
 			l.contact = nextContact(l.contact, hello, asked, committed)
 			p.countLocked(r, l.member, hello)

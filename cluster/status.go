@@ -198,8 +198,8 @@ type MemberStatus struct {
 	Reachable bool
 	LastHeard time.Duration // time since the last response; 0 for this node, -1 if there was none
 	// Behind is the number of committed entries that the member lacks. Waiting says why a nonvoter
-	// has not been promoted yet. Only the leader knows these values; on other nodes they are -1 and
-	// "".
+	// has not been promoted yet, or why a reachable voter does not help to commit entries. Only the
+	// leader knows these values; on other nodes they are -1 and "".
 	Behind  int64
 	Waiting string
 	Level   int // the level that the member supports (level.go); 0 if it has never responded
@@ -236,7 +236,9 @@ func (n *Node) Members() Members {
 		if leads && s.Reachable {
 			s.Behind = int64(n.peers.behind(member.ID))
 		}
-		if leads && !voter {
+		if stuck := n.peers.stuckFor(member.ID); leads && stuck > 0 {
+			s.Waiting = fmt.Sprintf("is stuck: it has stored no new entry for %v; check its disk and its network link", stuck.Round(time.Second))
+		} else if leads && !voter {
 			s.Waiting = n.members.WhyNotVoter(servers[i])
 		}
 		m.Members = append(m.Members, s)
@@ -292,6 +294,7 @@ type Gauges struct {
 	Applied                           uint64 // last index that the state machine has applied
 	Behind                            uint64 // entries that the leader had one probe ago and this node has not applied
 	Voters, Reachable                 int    // number of voters, and how many this node reaches, including itself
+	Stuck                             int    // reachable voters that have stopped catching up; only the leader knows them
 	Clients, Nodes                    int    // open connections from clients and from other nodes
 	DivergedPeers                     int    // members whose state differed from this node's at the latest comparison
 	StateBytes, MaxStateBytes         int64  // size of the state, and this node's quota (0 if it has none)
@@ -321,5 +324,10 @@ func (n *Node) Gauges() Gauges {
 	}
 	reachable, voters := n.peers.reachable()
 	g.Voters, g.Reachable = voters, len(reachable)
+	for _, id := range reachable {
+		if n.peers.stuckFor(id) > 0 {
+			g.Stuck++
+		}
+	}
 	return g
 }

@@ -23,10 +23,13 @@ groups:
         expr: leasehold_voters - leasehold_voters_reachable > 0 and leasehold_leader == 1
         for: 5m
         annotations: {summary: "The leader {{ $labels.instance }} gets no response from {{ $value }} of the voters; leasehold members names them"}
+      # A stuck voter responds, but does not help to commit. Older nodes do not report stuck voters.
       - alert: LeaseholdOneFailureLeft
-        expr: leasehold_voters > 1 and leasehold_voters_reachable <= floor(leasehold_voters / 2) + 1 and leasehold_leader == 1
+        expr: |
+          leasehold_voters > 1 and leasehold_leader == 1
+          and (leasehold_voters_reachable - leasehold_voters_stuck or leasehold_voters_reachable) <= floor(leasehold_voters / 2) + 1
         for: 5m
-        annotations: {summary: "One more failure stops the cluster: only a bare majority of its {{ $value }} voters responds"}
+        annotations: {summary: "One more failure stops the cluster: only a bare majority of its {{ $value }} voters responds and stores entries; leasehold members names the others"}
       # A rolling restart moves the leadership, so restarts, which reset the counter, raise the limit from 3 to at
       # most 6. floor removes what increase extrapolates. The second line reports leaders that keep crashing. It
       # counts terms, because a crash can reset the counter before it is scraped. An empty node has term 0.

@@ -2183,7 +2183,7 @@ components:
         reachable: {type: boolean, description: True if the member has recently responded to this node.}
         last_heard_ms: {$ref: '#/components/schemas/Millis', description: How long ago the member last responded. Absent if it never has.}
         behind: {$ref: '#/components/schemas/Index', description: 'The number of committed entries that the member lacks. Only the leader reports it, and only for members that respond.'}
-        waiting: {type: string, description: Why the member is not a voter yet. Only the leader reports it.}
+        waiting: {type: string, description: 'Why the member does not help to commit entries, although it may respond. A nonvoter always has this field. A voter has it only while it is stuck: it responds and lacks entries, but has made no progress for 10 seconds. Only the leader reports it.'}
         level: {$ref: '#/components/schemas/Level', description: The highest level that the member supports. Absent if it has never responded.}
     Log:
       type: object

@@ -13,8 +13,8 @@ type gauges struct {
 	leases, connections           *prometheus.GaugeVec
 	waiters, registers, streams   prometheus.Gauge
 	leader, term, applied, behind prometheus.Gauge
-	voters, reachable, diverged   prometheus.Gauge
-	stateBytes, quota             prometheus.Gauge
+	voters, reachable, stuck      prometheus.Gauge
+	diverged, stateBytes, quota   prometheus.Gauge
 }
 
 func newGauges(r *prometheus.Registry) gauges {
@@ -36,6 +36,7 @@ func newGauges(r *prometheus.Registry) gauges {
 		behind:      one("behind_entries", "Number of log entries that the leader recently reported and this node has not yet applied."),
 		voters:      one("voters", "Number of voting members."),
 		reachable:   one("voters_reachable", "Number of voters that respond to this node, including this node."),
+		stuck:       one("voters_stuck", "Number of reachable voters that have stopped catching up with the log. Only the leader counts them."),
 		diverged:    one("diverged_peers", "Number of members whose state differed from the state of this node at the latest comparison."),
 		connections: by("kind", "connections", "Number of open connections, by kind: client or node."),
 		streams:     one("streams", "Number of open event streams."),
@@ -59,6 +60,7 @@ func (x *gauges) set(g cluster.Gauges, streams int) {
 	x.behind.Set(float64(g.Behind))
 	x.voters.Set(float64(g.Voters))
 	x.reachable.Set(float64(g.Reachable))
+	x.stuck.Set(float64(g.Stuck))
 	x.diverged.Set(float64(g.DivergedPeers))
 	x.connections.WithLabelValues("client").Set(float64(g.Clients))
 	x.connections.WithLabelValues("node").Set(float64(g.Nodes))

@@ -92,6 +92,7 @@ func TestMetrics_Count(t *testing.T) {
 			`leasehold_state_quota_bytes 0`,
 			`leasehold_voters 1`,
 			`leasehold_voters_reachable 1`,
+			`leasehold_voters_stuck 0`,
 			`leasehold_behind_entries 0`,
 			`leasehold_diverged_peers 0`,
 			`leasehold_reload_errors_total{file="keys"} 0`,

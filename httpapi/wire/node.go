@@ -70,7 +70,7 @@ type Member struct {
 	Reachable       *bool   `json:"reachable,omitempty"`
 	LastHeardMillis *int64  `json:"last_heard_ms,omitempty"` // absent if the member has never responded
 	Behind          *uint64 `json:"behind,omitempty"`        // number of committed entries that it lacks; leader only
-	Waiting         string  `json:"waiting,omitempty"`       // why the member is not a voter yet; leader only
+	Waiting         string  `json:"waiting,omitempty"`       // why the member is not a voter yet, or is a stuck voter; leader only
 	Level           int     `json:"level,omitempty"`         // see Status; absent if the member has never responded
 }
 

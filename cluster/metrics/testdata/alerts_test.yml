@@ -130,6 +130,21 @@ tests:
         eval_time: 9m
         exp_samples: [{labels: '{alertname="LeaseholdOneFailureLeft"}', value: 1}]
 
+  - name: a stuck voter does not count, although it responds
+    interval: 15s
+    input_series:
+      - {series: 'leasehold_leader{instance="n1"}', values: 1x80}
+      - {series: 'leasehold_voters{instance="n1"}', values: 3x80}
+      - {series: 'leasehold_voters_reachable{instance="n1"}', values: 3x80}
+      - {series: 'leasehold_voters_stuck{instance="n1"}', values: 0x39 1x40}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 19m
+        exp_samples: [{labels: '{alertname="LeaseholdOneFailureLeft"}', value: 1}]
+
   # n1 is recorded: one of its 68 writes took longer than 100 ms. All writes of n2 take that long.
   - name: a slow disk fires, and one slow write does not
     interval: 15s
