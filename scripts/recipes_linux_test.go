@@ -112,17 +112,37 @@ func TestRecipe_ThreeLabMachines(t *testing.T) {
 func TestRecipe_OneClusterForTheWholeRoom(t *testing.T) {
 	blocks := recipe(t, "operate/classroom.md", "One cluster for the whole room", 2)
 	const browser = "curl -fsS -H 'Origin: http://lab.example:8110' http://lab.example:8110"
-	onMachines(t,
-		"export LEASEHOLD_SERVER=10.0.0.1:8001 # from the other recipe",
-		strings.TrimSpace(blocks[0])+" &",
-		"await http://lab.example:8110/readyz",
-		blocks[1],
-		"leasehold get --server lab.example:8110 jobs/daily",
-		browser+"/ -H 'Accept: text/html' | grep '<title>'",
-		browser+`/nodes/n2/v1/faults -d '{"fault":"cut","duration_ms":1}'`,
-		browser+`/nodes/n2/v1/control -d '{"node":"n1","action":"kill"}'`,
-		"make wipe",
-	).expect(t, 0, `"holder":"alice"`, "<title>", `"fault":"cut"`, `"state":"dead"`, "deleted the cluster")
+	const carol = "leasehold acquire --holder carol --ttl 1h --timeout 1m jobs/daily"
+	for name, before := range map[string]string{
+		"no cluster":          "",
+		"cluster of README":   "make cluster NODES=5; " + carol,
+		"three running nodes": "make cluster; " + carol,
+		"three stopped nodes": "make cluster; " + carol + "; make stop",
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := onMachines(t,
+				before,
+				"export LEASEHOLD_SERVER=10.0.0.1:8001 # from the other recipe",
+				strings.TrimSpace(blocks[0])+" &",
+				"await http://lab.example:8110/readyz",
+				"echo the room is open",
+				blocks[1],
+				"leasehold get --server lab.example:8110 jobs/daily",
+				"leasehold members --server lab.example:8110",
+				browser+"/ -H 'Accept: text/html' | grep '<title>'",
+				browser+"/ | sed -n 's/^Try: //p' | tee /dev/stderr | sh",
+				browser+`/nodes/n2/v1/faults -d '{"fault":"cut","duration_ms":1}'`,
+				browser+`/nodes/n2/v1/control -d '{"node":"n1","action":"kill"}'`,
+				"make wipe",
+			)
+			r.expect(t, 0, "slow mode is on", `{"name":"jobs/daily","holder":"alice"`, "5 voters", "<title>",
+				"'http://lab.example:8110/v1/acquire'", `{"name":"demo","holder":"me","token"`, `"fault":"cut"`, `"state":"dead"`, "deleted the cluster")
+			setup, _, _ := strings.Cut(r.text, "the room is open")
+			if got, want := strings.Contains(setup, "deleted the cluster"), before != ""; got != want {
+				t.Errorf("the recipe reports a deleted cluster: %v, want %v:\n%s", got, want, setup)
+			}
+		})
+	}
 }
 
 func TestRecipe_FencedJobAfterTheREADME(t *testing.T) {
