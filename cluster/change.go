@@ -232,7 +232,7 @@ func (m *changer) handleJoin(ctx context.Context, from transport.Hello) transpor
 		response.Leader = other.Leader.Address
 	} else if stale, ok := errors.AsType[*StaleError](err); ok {
 		response.RunningAt, response.Waiting = stale.Address, err.Error()
-	} else if taken := m.node.members.CheckNotTaken(m.node.replica.Servers(), from); taken != nil {
+	} else if taken := m.node.members.CheckNotTaken(ctx, m.node.replica.Servers(), from); taken != nil {
 		response.Waiting = taken.Error() // The operator must act, whether or not there is a leader.
 	} else {
 		response.Waiting = err.Error()

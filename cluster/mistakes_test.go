@@ -180,6 +180,7 @@ func (r *room) expectScreen(machine string, texts ...string) {
 // In each row, the student at a2 makes one mistake, while a group of three and a single node run in the same room.
 func TestFormation_OneMistake_StopsOnlyThatNode(t *testing.T) {
 	const isTaken = "That member is running, so correct|two nodes have the ID n2" // depends on which node leads
+	const startOver = "to start over, which destroys them, stop these nodes, delete their data directories and start them again: n2"
 	withList := func(list string) command { return command{id: "n2", address: "a2:1", list: list} }
 	for name, tt := range map[string]struct {
 		mistake   command
@@ -214,7 +215,7 @@ func TestFormation_OneMistake_StopsOnlyThatNode(t *testing.T) {
 		"list of that group, adjusted": {mistake: withList("n1=b1:1,n2=a2:1,n3=b3:1"), says: isTaken},
 		"--join of that group":         {mistake: command{id: "n2", address: "a2:1", join: "b1:1"}, says: isTaken, othersSay: "was started without --cluster"},
 
-		"old directory":                 {mistake: withList(ourList), oldList: ourList, says: "stop n2 and delete its data directory", othersSay: "to start over, which destroys them, stop n2"},
+		"old directory":                 {mistake: withList(ourList), oldList: ourList, says: startOver, othersSay: startOver},
 		"old directory of another list": {mistake: withList(ourList), oldList: "n1=x1:1,n2=a2:1,n3=x3:1", says: "--cluster is ignored", othersSay: "n2 was started with an old data directory"},
 		"old directory of one node":     {mistake: withList(ourList), oldList: "n2=a2:1", says: "--cluster is ignored", othersSay: "n2 was started with an old data directory"},
 		"old directory of another ID":   {mistake: withList(ourList), oldList: "n1=a2:1", says: "belongs to node n1, but this node is n2; correct --id or --data"},
@@ -310,6 +311,18 @@ func TestFormation_WhileAVoterIsSilent_AdvisesNeitherRemovalNorDeletion(t *testi
 		r.startGroup(ourList, "a1:1", "a2:1")
 		time.Sleep(10 * time.Second)
 		r.expectScreen("a1:1", "leasehold members remove n1", "!delete")
+	})
+}
+
+func TestJoin_QuickRestartOnAnEmptyDirectory_IsNotMistakenForADuplicate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t)
+		r.startGroup(ourList)
+		r.expectCluster(ourList, "at first")
+		r.stop("a2:1")
+		r.start("a2:1", command{id: "n2", address: "a2:1", join: "a1:1 a3:1", disk: clustertest.NewDisk()})
+		time.Sleep(5 * time.Second)
+		r.expectScreen("a2:1", "leasehold members remove n2", "!That member is running")
 	})
 }
 
