@@ -380,7 +380,7 @@ func TestJoin_ShortList_DoesNotJoinTheClusterThatHasOutgrownIt(t *testing.T) {
 }
 
 // Last week, a1 and b2 were in one group. The old directory on b2 expects a member at a1.
-func TestFormation_ClaimantJoinsAnotherCluster_NoLongerBlocks(t *testing.T) {
+func TestFormation_ClaimantIsInAnotherCluster_NeitherJoinsNorForms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoom(t)
 		const old = "n1=a1:1,n2=b2:1,n3=x3:1"
@@ -401,7 +401,15 @@ func TestFormation_ClaimantJoinsAnotherCluster_NoLongerBlocks(t *testing.T) {
 		r.startGroup(neighborList)
 		r.expectCluster(neighborList, "after the correction")
 		r.startGroup(ourList, "a1:1")
-		r.expectCluster(ourList, "after the correction of the other group")
+		time.Sleep(5 * time.Second)
+		r.expectScreen("a1:1", "once expected this node", "restart it on an empty data directory")
+		r.expectScreen("a2:1", "has not ruled out that a cluster exists")
+
+		r.stop("a1:1")
+		delete(r.disks, "a1:1")
+		r.startGroup(ourList, "a2:1", "a3:1")
+		r.expectCluster(ourList, "after following the advice")
+		r.expectCluster(neighborList, "in the end")
 	})
 }
 

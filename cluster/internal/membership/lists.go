@@ -61,7 +61,8 @@ func (m *Manager) describeUnlisted(r probeResponse) string {
 				found, p.ID, p.Address, h.ID)
 		}
 	}
-	return found + ", and a node at that address once expected this node as a member. If this node does not belong to that cluster, empty its data directory, which has no data yet; otherwise it needs --join"
+	// The claimant may have lost its disk and formed another cluster, so its claim remains valid.
+	return found + ", and a node at that address once expected this node as a member. If no earlier cluster still expects this node, restart it on an empty data directory, which loses no leases; otherwise it needs --join"
 }
 
 // warnIfListIsIgnored logs a warning if --cluster names another cluster than this node's data does.
@@ -106,7 +107,16 @@ func (m *Manager) checkNotOutgrown(servers []raft.Server) error {
 	return nil
 }
 
-// hasOutgrown reports whether a node with this list must not join the cluster of the node that sent h.
-func (m *Manager) hasOutgrown(list []string, h transport.Hello) bool {
-	return m.cfg.OnlyFounders && slices.ContainsFunc(h.Members, func(address string) bool { return !slices.Contains(list, address) })
+// describeOutgrown explains why a node with a short list must not join the cluster that probes have found, or
+// returns "". After the next loss of its disk, the node could form a second cluster.
+func (m *Manager) describeOutgrown(list []string, found []probeResponse) string {
+	for _, r := range found {
+		for _, address := range r.hello.Members {
+			if m.cfg.OnlyFounders && !slices.Contains(list, address) {
+				return fmt.Sprintf("the cluster of %s has a member at %s, which this node's short --cluster list lacks, so that list could form a second cluster. Restart this node with --join %s instead of --cluster",
+					r.hello.ID, address, r.hello.Address)
+			}
+		}
+	}
+	return ""
 }
