@@ -232,8 +232,8 @@ func (m *changer) handleJoin(ctx context.Context, from transport.Hello) transpor
 		response.Leader = other.Leader.Address
 	} else if stale, ok := errors.AsType[*StaleError](err); ok {
 		response.RunningAt, response.Waiting = stale.Address, err.Error()
-	} else if taken := m.node.members.CheckNotTaken(ctx, m.node.replica.Servers(), from); taken != nil {
-		response.Waiting = taken.Error() // The operator must act, whether or not there is a leader.
+	} else if advice := m.node.members.ExplainTaken(ctx, from); advice != "" {
+		response.Waiting = advice // The operator must act, whether or not there is a leader.
 	} else {
 		response.Waiting = err.Error()
 	}

@@ -326,6 +326,67 @@ func TestJoin_QuickRestartOnAnEmptyDirectory_IsNotMistakenForADuplicate(t *testi
 	})
 }
 
+func TestJoin_QuickRestartWithoutAQuorum_IsNotAdvisedARemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t)
+		r.startGroup(ourList)
+		r.expectCluster(ourList, "at first")
+		r.stop("a3:1")
+		time.Sleep(5 * time.Second)
+		r.stop("a2:1")
+		r.start("a2:1", command{id: "n2", address: "a2:1", join: "a1:1", disk: clustertest.NewDisk()})
+		time.Sleep(5 * time.Second)
+		r.expectScreen("a2:1", "first start or reconnect n3", "!members remove", "!delete")
+	})
+}
+
+// The advice for each duplicate needs a probe of the voter, whose link is slow.
+func TestJoin_DuplicatesOfASlowVoter_DoNotHoldUpAnotherJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t)
+		r.startGroup(ourList)
+		r.expectCluster(ourList, "at first")
+		leader, voter := r.nodes["a1:1"].Status().Leader.Address, parseList(ourList)[0]
+		if voter.Address == leader {
+			voter = parseList(ourList)[1]
+		}
+		r.net.Delay(leader, voter.Address, 199*time.Millisecond)
+		r.net.Delay(voter.Address, leader, 199*time.Millisecond)
+		for _, machine := range []string{"d1:1", "d2:1", "d3:1", "d4:1"} {
+			r.start(machine, command{id: voter.ID, address: machine, join: leader})
+		}
+		time.Sleep(3 * time.Second)
+		r.start("a4:1", command{id: "n4", address: "a4:1", join: leader})
+		time.Sleep(3 * time.Second)
+		r.expectScreen("a4:1", "admitted to a cluster")
+	})
+}
+
+// n1 and n2 lose their disks one after the other, while the majority is out of their reach.
+func TestFormation_ShortList_ClaimantLosesItsDisk_FormsNoSecondCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t)
+		r.startGroup("n1=a1:1")
+		const all = ourList + ",n4=a4:1,n5=a5:1"
+		for _, p := range parseList(all)[1:] {
+			r.start(p.Address, command{id: p.ID, address: p.Address, join: "a1:1"})
+		}
+		time.Sleep(10 * time.Second)
+		r.expectCluster(all, "after growing")
+		r.stop("a1:1")
+		r.net.Partition([]string{"a1:1", "a2:1"}, []string{"a3:1", "a4:1", "a5:1"})
+		r.isOffLoopback = true
+		r.start("a1:1", command{id: "n1", address: "a1:1", list: "n1=a1:1", disk: clustertest.NewDisk()})
+		time.Sleep(3 * time.Second)
+		r.stop("a2:1")
+		r.start("a2:1", command{id: "n2", address: "a2:1", join: "a1:1", disk: clustertest.NewDisk()})
+		time.Sleep(5 * time.Second)
+		if s := r.nodes["a1:1"].Status(); s.Role != cluster.Starting || !strings.Contains(s.Waiting, "has lost its data since") {
+			t.Errorf("n1 is %s and waits for %q, want it to keep the claim of n2", s.Role, s.Waiting)
+		}
+	})
+}
+
 func TestJoin_NeighborsVoterIsRestarting_AdvisesNoRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoom(t)
