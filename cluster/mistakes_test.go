@@ -13,6 +13,7 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
+	"leasehold/transport"
 	"leasehold/transport/memory"
 )
 
@@ -290,6 +291,21 @@ func TestJoin_NamesTheClusterInTheLog_AndWaitsIfThereAreTwo(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		r.expectCluster(ourList+",n4=a4:1", "after the correction")
 		r.expectScreen("a4:1", "admitted to a cluster: cluster_id="+r.nodes["a1:1"].Status().ClusterID)
+	})
+}
+
+// A new cluster has no ID until its first leader has chosen one.
+func TestJoin_TwoClustersWithoutAnID_AreNotTakenForOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		addresses := []string{"a1:8000", "b1:8000"}
+		c := clustertest.Prepare(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.Founders, cfg.Join = nil, addresses }})
+		for _, address := range addresses {
+			own := address[:2]
+			impostor(t, c, address, transport.Hello{ID: "m1", Address: address, Incarnation: own, Formed: true, Founders: map[string]string{"m1": own}})
+		}
+		c.Start("n1")
+		mustKeepWaiting(t, c, "belong to different clusters", "n1")
+		c.Close("n1")
 	})
 }
 

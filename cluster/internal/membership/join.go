@@ -61,9 +61,11 @@ const (
 // node is waiting for, or "" if the node is now a member.
 func (m *Manager) join(ctx context.Context, found []probeResponse) (waiting string, err error) {
 	var addresses []string
-	for _, r := range found {
+	for i, r := range found {
 		first, h := found[0].hello, r.hello
-		if h.ClusterID != first.ClusterID && !shareFounder(first.Founders, h.Founders) { // Two lives settle this themselves (life.go).
+		// A new cluster has no ID yet. Two lives share an ID, and settle themselves which one continues (life.go).
+		isSameCluster := shareFounder(first.Founders, h.Founders) || h.ClusterID != "" && h.ClusterID == first.ClusterID
+		if i > 0 && !isSameCluster {
 			return fmt.Sprintf("%s at %s and %s at %s belong to different clusters; give this node the addresses of only one cluster",
 				first.ID, first.Address, h.ID, h.Address), nil
 		}
