@@ -89,7 +89,7 @@ func TestManualMode_IsControlledFromTheUI(t *testing.T) {
 	p.click(n3.ID)
 	p.waitForText("dialog code", "leasehold fault cut --peers n3 --for 24h --server "+n2.Address)
 	p.click("Cut")
-	p.waitForStatus("1 fault")
+	p.waitForStatus("1 link cut")
 	waitForLastIndex(t, n1, c.acquire("db/primary", "bob"))
 	waitForLastIndex(t, n3, token+2)
 

@@ -22,11 +22,11 @@ func TestEvents_PartitionLastsUntilItsLastCutEnds(t *testing.T) {
 	// Reconnect ends the cuts that the web UI knows, so it must have seen the cut of every node.
 	p.waitForCuts("n1:n3,n4,n5", "n2:n3,n4,n5", "n3:n1,n2", "n4:n1,n2", "n5:n1,n2")
 	p.act(c.node("n1"), "Reconnect")
-	p.waitForStatus("4 faults")
+	p.waitForStatus("3 links cut")
 	p.saveThemes("healed-in-part")
 	p.showView("Events")
-	p.waitForText("#events", "The partition has healed in part, with n2–n3, n2–n4 and n2–n5 still cut.")
-	p.waitForNoText("#events", "The partition has ended")
+	p.waitForText("#events", "3 links are cut: n2–n3, n2–n4 and n2–n5.")
+	p.waitForNoText("#events", "Healed")
 
 	p.expectDown(c.node("n1"))
 	c.node("n1").kill()
@@ -35,7 +35,7 @@ func TestEvents_PartitionLastsUntilItsLastCutEnds(t *testing.T) {
 		t.Errorf("after n1 was reconnected and restarted, the status is:\n%s", status)
 	}
 	c.run("heal")
-	p.waitForText("#events", "The partition has ended")
+	p.waitForText("#events", "Healed")
 }
 
 func TestEvents_ReplacedCutsAreNotHeals(t *testing.T) {
@@ -44,7 +44,7 @@ func TestEvents_ReplacedCutsAreNotHeals(t *testing.T) {
 	p.waitForStatus("5 of 5 nodes up")
 	p.showView("Events")
 	c.script("partition", "n1,n2")
-	p.waitForText("#events", "n1 and n2 were cut off from n3, n4 and n5.")
+	p.waitForText("#events", "n1 and n2 are cut off from n3, n4 and n5.")
 	c.script("partition", "n1,n2")
 	p.expectDown(c.node("n1"))
 	c.node("n1").kill()
@@ -56,9 +56,23 @@ func TestEvents_ReplacedCutsAreNotHeals(t *testing.T) {
 	p.waitForText("#events", "cut off from n1, n3, n4 and n5.")
 
 	events := strings.Join(p.texts("#events"), "")
-	if strings.Contains(events, "The partition has ended") || strings.Count(events, "n1 and n2 were cut off") != 1 {
+	if strings.Contains(events, "Healed") || strings.Count(events, "n1 and n2 are cut off") != 1 {
 		t.Errorf("n2 never had a link to the majority, but the events are:\n%s", events)
 	}
+}
+
+func TestEvents_PartitionOfIsolatedNodesIsNotAHeal(t *testing.T) {
+	c := startScriptCluster(t, 5, steady...)
+	p := open(t, c.node("n3").url)
+	p.waitForStatus("5 of 5 nodes up")
+	p.act(c.node("n1"), "Isolate")
+	p.act(c.node("n2"), "Isolate")
+	p.waitForStatus("split into 3 groups")
+	c.run("partition n1,n2")
+	p.waitForStatus("n1 and n2 cut off")
+	p.showView("Events")
+	p.waitForText("#events", "n1 and n2 are cut off from n3, n4 and n5.")
+	p.waitForNoText("#events", "Healed")
 }
 
 func TestNodeMenu_ReconnectChangesOnlyTheLinksOfItsNode(t *testing.T) {

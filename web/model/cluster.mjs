@@ -66,14 +66,16 @@ const overdue = ({ pace }) => Math.max(2000, 4 * pace);
 /** @param {NodeView} node */
 export const isUp = (node) => node.presence === 'up' || node.presence === 'indirect';
 
+/** @type {(node: NodeView) => boolean} A node without a report counts, because nothing shows that it is down. */
+export const mayRun = (node) => isUp(node) || node.presence === 'unknown';
+
 /**
- * Returns the voters that may be able to respond to a node, including the node itself. A request needs both
- * directions of a link. A voter without a report counts, because nothing shows that it is down.
+ * Returns the voters that may be able to respond to a node, including the node itself. A request needs both directions of a link.
  * @param {Cluster} cluster
  * @param {string} id
  */
 export const votersReached = ({ nodes, blocked }, id) => nodes.filter((node) =>
-  node.voter && (isUp(node) || node.presence === 'unknown') && (node.id === id || !(blocked(id, node.id) || blocked(node.id, id))));
+  node.voter && mayRun(node) && (node.id === id || !(blocked(id, node.id) || blocked(node.id, id))));
 
 /**
  * Returns the voters that may be able to reach a majority. Without such a voter, there is no quorum.
@@ -289,14 +291,14 @@ function groupsOf(nodes, blocked) {
   /** @type {NodeView[][]} */
   let groups = [];
   const linked = (/** @type {NodeView} */ a, /** @type {NodeView} */ b) => !blocked(a.id, b.id) || !blocked(b.id, a.id);
-  for (const node of nodes.filter(isUp)) {
+  for (const node of nodes.filter(mayRun)) {
     const joined = groups.filter((group) => group.some((other) => linked(node, other)));
     groups = [...groups.filter((group) => !joined.includes(group)), [...joined.flat(), node]];
   }
   const voters = (/** @type {NodeView[]} */ group) => group.filter((node) => node.voter).length;
   groups.sort((a, b) => voters(a) - voters(b));
   // A silent node connects no groups. It is drawn in the largest group from which it is not cut off.
-  for (const node of nodes.filter((one) => !isUp(one))) {
+  for (const node of nodes.filter((one) => !mayRun(one))) {
     const group = groups.findLast((members) => members.some((other) => linked(node, other)));
     if (group) group.push(node);
     else groups.unshift([node]);

@@ -5,7 +5,7 @@
 // All times are milliseconds on the browser's monotonic clock, unless a comment says otherwise.
 
 import { addEntries, addStored, forgetEntries } from './log.mjs';
-import { addOutage, addRunning, outageAt, precision, settleOutages } from './outages.mjs';
+import { addOutage, addRunning, outageAt, settleOutages } from './outages.mjs';
 import { addCompaction } from './snapshots.mjs';
 import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './steps.mjs';
 
@@ -31,9 +31,9 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  */
 
 /**
- * A fault that ends early ends when it was last seen. Its end is `vague` if the next status came much later.
+ * A fault that ends early ends when it was last seen. The next status, at `endedBy`, no longer had it.
  * If that status has a new fault of the same kind, the old fault lasts until the new one begins, because no report shows a gap.
- * @typedef {{node: string, fault: Fault, from: number, to: number, listedAt: number, vague?: boolean}} FaultSpan
+ * @typedef {{node: string, fault: Fault, from: number, to: number, listedAt: number, endedBy?: number}} FaultSpan
  */
 
 /** @typedef {{node: string, peer: string, from: number, to: number}} LostLink A node could not reach a peer. */
@@ -357,7 +357,7 @@ function followFaults(history, { id: node, faults = [], uptime_ms: uptime }, pre
     if (!endedEarly) continue;
     const successor = restarted ? undefined : begun.find(({ fault }) => fault.fault === span.fault.fault);
     const end = Math.max(previousAt, span.from + 1, successor?.from ?? -Infinity);
-    Object.assign(span, { to: Math.min(span.to, end), vague: !successor && at - previousAt > precision });
+    Object.assign(span, { to: Math.min(span.to, end), endedBy: successor ? undefined : at });
   }
   if (begun.length > 0) history.faults = [...history.faults, ...begun].slice(-maxSpans);
 }

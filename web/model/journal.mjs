@@ -163,26 +163,21 @@ function describeMilestone(milestone) {
       if (milestone.restarted) return { title: 'Restarted', parts: [node, ' is running again.'] };
       return { title: milestone.state === 'paused' ? 'Resumed' : 'Reachable', parts: [node, ' responds again.'] };
     }
-    case 'split': {
-      const { cutOff, rest, healing } = milestone;
-      const [one, many] = healing ? ['is still', 'are still'] : ['was', 'were'];
-      return { title: 'Partition', parts: [{ name: list(cutOff) }, ` ${cutOff.length === 1 ? one : many} cut off from ${list(rest)}.`], bad: true };
+    case 'network': {
+      const { cutOff, facts } = milestone;
+      if (facts.length === 0) return { title: 'Healed', parts: ['No link between the nodes is cut.'] };
+      return { title: cutOff.length > 0 ? 'Partition' : 'Links cut', parts: [facts.map(({ sentence }) => sentence).join(' ')], bad: true };
     }
-    case 'rejoined': {
-      const links = milestone.stillCut.map((pair) => pair.join('–'));
-      if (links.length === 0) return { title: 'Healed', parts: ['The partition has ended.'] };
-      return { title: 'Partition', parts: [`The partition has healed in part, with ${list(links)} still cut.`], bad: true };
-    }
-    case 'fault': case 'healed': {
+    case 'fault': case 'fault-ended': {
       const { node, fault } = milestone.span;
       if (fault.fault === 'entry_limit') {
         const entries = `entries up to index ${fault.index}${fault.peers?.length ? ` to ${list(fault.peers)}` : ''}`;
-        if (milestone.kind === 'healed') return { title: 'Limit ended', parts: ['The limit of ', { name: node }, `, ${entries}, has ended.`] };
+        if (milestone.kind === 'fault-ended') return { title: 'Limit ended', parts: ['The limit of ', { name: node }, `, ${entries}, has ended.`] };
         return { title: 'Limit', parts: [{ name: node }, ` may send only ${entries}.`] };
       }
       const links = fault.peers?.length ? ` (links to ${list(fault.peers)})` : '';
       const subject = ['The fault ', { name: fault.fault }, ' on ', { name: node }, links];
-      if (milestone.kind === 'healed') return { title: 'Healed', parts: [...subject, ' has ended.'] };
+      if (milestone.kind === 'fault-ended') return { title: 'Fault ended', parts: [...subject, ' has ended.'] };
       return { title: 'Fault', parts: [...subject, ` was injected for ${duration(fault.duration_ms)}.`], bad: true };
     }
   }

@@ -1,13 +1,13 @@
 // Finds the turning points in the history: elections, snapshots, outages and faults. The timeline marks
 // them, and the Events view lists them.
 
-import { clusterAt, isCut } from './cluster.mjs';
 import { allNodes } from './history.mjs';
+import { endOf, isCutBetweenNodes, networkChanges, sameMoment } from './network.mjs';
 import { isEndDated } from './outages.mjs';
 import { stepIndex, stepsBetween } from './steps.mjs';
 
-/** @import { Cluster } from './cluster.mjs' */
 /** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
+/** @import { NetworkChange } from './network.mjs' */
 /** @import { Silence } from './outages.mjs' */
 /** @import { Boot } from './steps.mjs' */
 
@@ -27,35 +27,30 @@ import { stepIndex, stepsBetween } from './steps.mjs';
  */
 
 /**
- * @typedef {Election
+ * @typedef {Election | NetworkChange
  *   | {kind: 'stepped-down', t: number, node: string, term: number, alone: boolean}
  *   | {kind: 'snapshot', t: number, node: string, index: number, term: number, sender: string}
  *   | {kind: 'silent', t: number, node: string, state: Silence, commanded: boolean, wasLeader: boolean, bound?: Bound}
  *   | {kind: 'returned', t: number, node: string, state: Silence, restarted: boolean, bound?: Bound}
- *   | {kind: 'split', t: number, cutOff: string[], rest: string[], healing: boolean, bound?: Bound}
- *   | {kind: 'rejoined', t: number, stillCut: string[][], bound?: Bound}
- *   | {kind: 'fault' | 'healed', t: number, span: FaultSpan, bound?: Bound}} Milestone
+ *   | {kind: 'fault' | 'fault-ended', t: number, span: FaultSpan, bound?: Bound}} Milestone
  *
  * A leader that steps down `alone` has not learned of a higher term: it has lost its majority.
  * A snapshot has a `sender` if the node has installed it instead of taking it.
- * A split is `healing` if it is what remains of a larger one.
- * Sides have `rejoined` once any link connects them. The pairs of nodes in `stillCut` remain without a direct link.
  */
 
 /** @typedef {'after' | 'by'} Bound No report gives the time of the milestone. It happened after `t`, or by `t`. */
-
-// The cuts of one partition begin and end on several nodes within this time.
-const sameMoment = 400;
 
 /**
  * Returns the milestones up to a time, oldest first.
  * @param {History} history
  * @param {number} now
+ * @param {number} since Earlier changes of the network may be left out, because they are expensive to find.
  * @returns {Milestone[]}
  */
-export function milestones(history, now) {
+export function milestones(history, now, since = -Infinity) {
   const nodes = allNodes(history);
-  const all = [...nodes.flatMap(ofRoles), ...nodes.flatMap(ofSnapshots), ...nodes.flatMap(ofOutages), ...ofFaults(history)]
+  const outages = nodes.flatMap(ofOutages);
+  const all = [...nodes.flatMap(ofRoles), ...nodes.flatMap(ofSnapshots), ...outages, ...ofFaults(history), ...networkChanges(history, outages, since, now)]
     .filter(({ t }) => t <= now)
     .sort((a, b) => a.t - b.t);
   /** @type {Map<string, number>} When each leader was lost, since the last election. */
@@ -71,10 +66,9 @@ export function milestones(history, now) {
       losses.clear();
     } else if (milestone.kind === 'stepped-down' || (milestone.kind === 'silent' && milestone.wasLeader && !milestone.bound)) {
       if (!losses.has(milestone.node)) losses.set(milestone.node, milestone.t);
-    } else if (milestone.kind === 'split') {
-      cuts = new Map(milestone.cutOff.map((node) => [node, cuts.get(node) ?? milestone.t]));
-    } else if (milestone.kind === 'rejoined') {
-      cuts = new Map([...cuts].filter(([node]) => milestone.stillCut.flat().includes(node)));
+    } else if (milestone.kind === 'network') {
+      const cutAt = milestone.bound ? NaN : milestone.t;
+      cuts = new Map(milestone.cutOff.map((node) => [node, cuts.get(node) ?? cutAt]));
     } else if (milestone.kind === 'returned' && !milestone.restarted) {
       losses.delete(milestone.node); // A leader can survive a short pause.
     }
@@ -155,56 +149,7 @@ function ofOutages({ id: node, outages, boots }) {
   });
 }
 
-/**
- * Returns the pairs of nodes whose link is cut in at least one direction.
- * @param {Cluster} cluster
- */
-const cutLinks = ({ nodes, faults }) => nodes
-  .flatMap((node, i) => nodes.slice(i + 1).map((peer) => [node.id, peer.id]))
-  .filter(([a, b]) => isCut(faults, a, b) || isCut(faults, b, a));
-
-/**
- * Reports whether a message from some node to another is cut in one state of the cluster, but not in the other state.
- * @param {Cluster} one
- * @param {Cluster} other
- */
-const cutsMore = ({ nodes, faults }, other) =>
-  nodes.some(({ id: from }) => nodes.some(({ id: to }) => from !== to && isCut(faults, from, to) && !isCut(other.faults, from, to)));
-
-/**
- * Reports the cuts that divide the cluster as a split, and all other faults one by one. A link can have several
- * cuts, which may replace each other, so cuts are reported only if they change which links work.
- * @param {History} history
- * @returns {Milestone[]}
- */
-function ofFaults(history) {
-  /** @type {Milestone[]} */
-  const found = [];
-  const sidesOf = (/** @type {Cluster} */ { groups }) => groups.map((group) => group.map(({ id }) => id));
-  const edges = history.faults
-    .flatMap((span) => /** @type {const} */ ([
-      { kind: 'fault', t: span.from, span, bound: undefined }, { kind: 'healed', t: span.to, span, bound: span.vague ? 'after' : undefined },
-    ]))
-    .sort((a, b) => a.t - b.t);
-  found.push(...edges.filter(({ span }) => span.fault.fault !== 'cut'));
-  for (let cuts = edges.filter(({ span }) => span.fault.fault === 'cut').slice(-64); cuts.length > 0;) {
-    const { t, bound } = cuts[0];
-    // A cut that begins and ends within one moment still counts, so its end belongs to the next moment.
-    const end = cuts.findIndex((edge) => edge.t - t >= sameMoment || (edge.kind === 'healed' && edge.span.from >= t));
-    const together = end < 0 ? cuts : cuts.slice(0, end);
-    cuts = cuts.slice(together.length);
-    const [earlier, later] = [clusterAt(history, t - 0.01), clusterAt(history, together[together.length - 1].t + 0.01)];
-    const healing = !cutsMore(later, earlier);
-    if (healing && !cutsMore(earlier, later)) {
-      found.push(...together.filter(({ span }) => span.fault.peers?.includes('clients')));
-      continue;
-    }
-    const [before, after, stillCut] = [sidesOf(earlier), sidesOf(later), cutLinks(later)];
-    const wasPartlyHealed = Boolean(found.findLast((milestone) => milestone.kind === 'rejoined')?.stillCut.length);
-    const endsPartition = wasPartlyHealed && stillCut.length === 0;
-    if (String(before.at(-1)) === String(after.at(-1)) && !endsPartition) found.push(...together);
-    else if (after.length === 1) found.push({ kind: 'rejoined', t, stillCut, bound });
-    else found.push({ kind: 'split', t, cutOff: after.slice(0, -1).flat(), rest: after[after.length - 1], healing, bound });
-  }
-  return found;
-}
+/** @type {(history: History) => Milestone[]} */
+const ofFaults = ({ faults }) => faults
+  .filter((span) => !isCutBetweenNodes(span))
+  .flatMap((span) => [{ kind: 'fault', t: span.from, span }, { kind: 'fault-ended', ...endOf(span), span }]);

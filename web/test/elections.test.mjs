@@ -57,7 +57,7 @@ test('non-voters do not decide which side of a split is cut off', () => {
   nodes[2].faults = nodes[3].faults = [{ id: 'f1', fault: 'cut', peers: ['n1', 'n2'], duration_ms: 10_000, remaining_ms: 9500 }];
   const history = pollAll(nodes, 1000);
   setMembers(history, 0, ['n1', 'n2', 'n3'], ['n4']);
-  assert.deepEqual(marksOf(history, 'split')[0].cutOff, ['n3', 'n4']);
+  assert.deepEqual(marksOf(history, 'network')[0].cutOff, ['n3', 'n4']);
 });
 
 test('a non-voter does not raise the majority', () => {
@@ -131,41 +131,6 @@ for (const [order, steppedDownAt] of [['before', 1004], ['after', 1014]]) {
     assert.equal(clusterAt(recording.history, 1012).leader.id, 'n2', 'the leader of the higher term counts');
   });
 }
-
-test('the end of one of two cuts is not a new split', () => {
-  const nodes = fakeNodes(5);
-  nodes[0].faults = [{ id: 'f1', fault: 'cut', duration_ms: 2000, remaining_ms: 1500 }];
-  nodes[1].faults = [{ id: 'f1', fault: 'cut', duration_ms: 9000, remaining_ms: 8500 }];
-  assert.deepEqual(marksOf(pollAll(nodes, 1000), 'split').map(({ cutOff, healing }) => [cutOff.join(), healing]), [['n1,n2', false], ['n2', true]]);
-});
-
-test('a partition has not ended while one node connects its sides', () => {
-  const nodes = fakeNodes(4);
-  nodes[0].faults = [{ id: 'f1', fault: 'cut', peers: ['n3', 'n4'], duration_ms: 2000, remaining_ms: 1500 }];
-  nodes[1].faults = [{ id: 'f1', fault: 'cut', peers: ['n3', 'n4'], duration_ms: 4000, remaining_ms: 3500 }];
-  assert.deepEqual(marksOf(pollAll(nodes, 1000), 'rejoined').map(({ stillCut }) => stillCut), [[['n2', 'n3'], ['n2', 'n4']], []]);
-});
-
-test('cuts are reported only when they change the links', () => {
-  const cut = (id, peers, age) => [{ id, fault: 'cut', peers, duration_ms: 600_000, remaining_ms: 600_000 - age }];
-  const ofCuts = (history) => milestones(history, 100_000).filter(({ kind }) => kind !== 'elected').map(({ kind, cutOff }) => `${kind} ${cutOff ?? ''}`);
-  for (const next of [1200, 60_000]) {
-    const nodes = fakeNodes(3);
-    nodes[0].faults = cut('f1', ['n2', 'n3'], 900);
-    const history = pollAll(nodes, 1000);
-    nodes[0].faults = cut('f2', ['n2', 'n3'], 50);
-    nodes[1].faults = cut('f1', ['n1'], 40);
-    assert.deepEqual(ofCuts(pollAll(nodes, next, history)), ['split n1'], 'replaced');
-    nodes[1].faults = [];
-    assert.deepEqual(ofCuts(pollAll(nodes, next + 1000, history)), ['split n1'], 'the other end still has its cut');
-    nodes[2].faults = cut('f1', ['clients'], 50);
-    assert.deepEqual(ofCuts(pollAll(nodes, next + 2000, history)), ['split n1', 'fault '], 'clients');
-  }
-
-  const nodes = fakeNodes(3);
-  nodes[0].faults = [{ id: 'f1', fault: 'cut', duration_ms: 200, remaining_ms: 100 }];
-  assert.deepEqual(ofCuts(pollAll(nodes, 1000)), ['split n1', 'rejoined '], 'a short cut');
-});
 
 test('a cut that expires between two polls keeps its duration', () => {
   const nodes = fakeNodes(3);

@@ -111,8 +111,8 @@ test('a partition that was healed between two distant polls has only a lower bou
     nodes[0].faults = [{ id: 'f1', fault: 'cut', duration_ms: 600_000, remaining_ms: 599_500 }];
     const history = pollAll(nodes, 1000);
     nodes[0].faults = [];
-    const rejoined = find(pollAll(nodes, next, history), 'rejoined');
-    assert.deepEqual([rejoined.t, rejoined.bound], [999, bound]);
+    const heal = find(pollAll(nodes, next, history), 'network');
+    assert.deepEqual([heal.t, heal.bound, heal.facts], [999, bound, []]);
   }
 });
 

@@ -2,6 +2,7 @@
 
 import { isUp, whyNoQuorum } from '../model/cluster.mjs';
 import { host } from '../model/host.mjs';
+import { isCutBetweenNodes, networkOf } from '../model/network.mjs';
 import { formatRoute } from '../model/route.mjs';
 import { count, list } from '../model/words.mjs';
 import { isOpenedAt } from '../net/api.mjs';
@@ -26,7 +27,7 @@ const tabs = [['cluster', 'Cluster'], ['leases', 'Leases'], ['fencing', 'Fencing
  * @returns {{text: string, bad?: boolean}[]}
  */
 export function headline(cluster, { replaying = false, refusal = '' } = {}) {
-  const { nodes, leader, groups, faults, manual, slow } = cluster;
+  const { nodes, leader, faults, manual, slow } = cluster;
   if (refusal && !nodes.some(isUp)) return [{ text: 'Requests are refused', bad: true }];
   // A node whose first poll is still in flight must not be counted as down.
   const awaited = !replaying && nodes.some((node) => node.presence === 'unknown' && !node.status);
@@ -41,10 +42,9 @@ export function headline(cluster, { replaying = false, refusal = '' } = {}) {
   const stale = up.filter((node) => node.staleFor).map((node) => node.id);
   const candidates = up.filter((node) => node.role === 'candidate' && !node.staleFor).sort((a, b) => b.term - a.term);
   const [candidate] = candidates;
-  const cutOff = groups.slice(0, -1).flat().map((node) => node.id);
   const limits = faults.filter(({ fault }) => fault.fault === 'entry_limit');
   const limited = nodes.map(({ id }) => id).filter((id) => limits.some(({ node }) => node === id));
-  const others = faults.filter((span) => !limits.includes(span) && (span.fault.fault !== 'cut' || cutOff.length === 0));
+  const others = faults.filter((span) => !limits.includes(span) && !isCutBetweenNodes(span));
   const candidacy = candidate && (manual && candidates.length > 1
     ? `${candidates.length} candidates`
     : `${candidate.id} is a candidate in term ${candidate.term}`);
@@ -55,7 +55,7 @@ export function headline(cluster, { replaying = false, refusal = '' } = {}) {
       : hasQuorum && { text: stale.length > 0 ? 'No known leader' : 'No leader', bad: true },
     leader ? { text: `term ${leader.term}` } : candidacy && { text: candidacy },
     !awaited && { text: stale.length > 0 ? `no recent report from ${stale.length > 2 ? count(stale.length, 'node') : list(stale)}` : responding },
-    cutOff.length > 0 && { text: groups.length > 2 ? `split into ${groups.length} groups` : `${list(cutOff)} cut off`, bad: true },
+    ...networkOf(cluster).facts.map(({ label }) => ({ text: label, bad: true })),
     limited.length > 0 && { text: limited.length > 2 ? `limits on ${limited.length} nodes` : `limit on ${list(limited)}` },
     others.length > 0 && { text: count(others.length, 'fault'), bad: true },
     slow && !replaying && { text: 'updates are slow' },

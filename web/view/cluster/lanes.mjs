@@ -184,9 +184,11 @@ export function milestoneLabel(milestone) {
       return { texts: [`${milestone.node} ${verb}`], bad: true, before: true };
     }
     case 'returned': return { texts: [`${milestone.node} ${milestone.restarted ? 'restarts' : milestone.state === 'paused' ? 'resumes' : 'returns'}`] };
-    case 'split': return milestone.healing ? { texts: ['Network heals in part'] } : { texts: ['Network splits'], bad: true, before: true };
-    case 'rejoined': return { texts: [milestone.stillCut.length > 0 ? 'Network heals in part' : 'Network heals'] };
-    case 'fault': case 'healed': {
+    case 'network': {
+      const labels = milestone.facts.map(({ label }) => label);
+      return labels.length === 0 ? { texts: ['Network heals'] } : { texts: [labels.join(', '), labels[0]], bad: true, before: true };
+    }
+    case 'fault': case 'fault-ended': {
       const { node, fault } = milestone.span;
       const name = `${node}: ${fault.fault === 'entry_limit' ? `limit ${fault.index}` : fault.fault}`;
       return milestone.kind === 'fault' ? { texts: [name], bad: true } : { texts: [`${name} ends`] };

@@ -142,7 +142,7 @@ function phasesOf(recording) {
   const first = (/** @type {(message: Message) => boolean} */ test, /** @type {string} */ label) =>
     messages.filter(test).slice(0, 1).map(({ sent }) => ({ t: sent, texts: [label] }));
   return [
-    ...milestones.filter(({ kind }) => kind === 'silent' || kind === 'split' || kind === 'snapshot').map((mark) => ({ ...milestoneLabel(mark), before: false, t: mark.t })),
+    ...milestones.filter(({ kind }) => kind === 'silent' || kind === 'network' || kind === 'snapshot').map((mark) => ({ ...milestoneLabel(mark), before: false, t: mark.t })),
     ...election ? [{ t: election.t, texts: [`${election.node} wins`] }] : [],
     ...ballots.toReversed().map((ballot) => {
       const { candidate, began: t } = ballot;

@@ -25,7 +25,7 @@ import { replayClock, replayLanes, replaySummary, replayTicks } from './replay.m
 const spans = [[6000, '6 s'], [60_000, '60 s'], [300_000, '5 min']];
 
 /** The marks of the timeline get their labels in this order, and the latest first. */
-const importance = { elected: 0, silent: 0, split: 0, rejoined: 1, returned: 1, snapshot: 1, 'stepped-down': 2, fault: 2, healed: 3 };
+const importance = { elected: 0, silent: 0, network: 0, returned: 1, snapshot: 1, 'stepped-down': 2, fault: 2, 'fault-ended': 3 };
 
 /**
  * @param {App} app
@@ -107,7 +107,8 @@ function liveLanes({ shown: history, span, end: to }, frame) {
   const { left, right, bottom, width, narrow, y } = frame;
   const from = to - span;
   const x = (/** @type {number} */ t) => left + ((t - from) / span) * (right - left);
-  const marks = milestones(history, to).filter((mark) => mark.t >= from && !boundOf(mark) && (mark.kind !== 'stepped-down' || mark.alone)).slice(-40);
+  const all = milestones(history, to, from - 60_000); // a failover counts from a cut before it
+  const marks = all.filter((mark) => mark.t >= from && !boundOf(mark) && (mark.kind !== 'stepped-down' || mark.alone)).slice(-40);
   const labels = marks.toReversed().sort((a, b) => importance[a.kind] - importance[b.kind])
     .map((mark) => ({ ...milestoneLabel(mark), x: x(mark.t) + (milestoneLabel(mark).before ? -2 : 2) }));
   const bursts = burstsOf(history, from, to, (span * (narrow ? 7 : 14)) / (right - left), span <= 6000)
@@ -125,7 +126,7 @@ function liveLanes({ shown: history, span, end: to }, frame) {
     h('g', null, liveTicks(span, frame).map((tick) => line(tick.x, 24, tick.x, bottom, 'stroke-line'))),
     h('g', null, [...history.nodes.values()].map((node) => gapsOf(node, from, to).map((gap) =>
       rect(x(gap.from), y(node.id) - 11, x(gap.to) - x(gap.from), 22, 0, 'gap', { fill: 'url(#hatching)' })))),
-    h('g', null, splitLines(milestones(history, to), frame, from, x)),
+    h('g', null, splitLines(all, frame, from, x)),
     h('g', null, marks.map((mark) => line(x(mark.t), 18, x(mark.t), bottom, milestoneLabel(mark).bad ? 'stroke-bad' : 'stroke-ink-3', stroke(1, '2 3')))),
     h('g', null, roleBands(history, frame, { from, to, x }, obstacles, stranded)),
     h('g', null, bursts.filter((burst) => narrow || bursts.length < 24 || boxed.includes(burst)).map((burst) => {
@@ -167,10 +168,10 @@ function withRoom(bursts, right) {
  * @param {(t: number) => number} x
  */
 function splitLines(all, { ids, y, left, right }, from, x) {
-  const changes = all.filter((mark) => mark.kind === 'split' || mark.kind === 'rejoined');
+  const changes = all.filter((mark) => mark.kind === 'network');
   return changes.map((mark, i) => {
     const next = changes[i + 1];
-    if (mark.kind !== 'split' || next?.t < from) return null;
+    if (next?.t < from) return null;
     return ids.slice(1).map((id, k) => {
       const level = (y(id) + y(ids[k])) / 2;
       return mark.cutOff.includes(id) !== mark.cutOff.includes(ids[k]) &&
