@@ -12,10 +12,11 @@ import { Session } from './session.mjs';
 
 /** @typedef {{key: number, kind: 'typed' | 'output' | 'bad', pid?: number, text: string}} Block */
 
-/** @typedef {(ending: Promise<Ending>) => void} OnRun Called when an input that the tour has proposed starts to run. */
-
 const [mostBlocks, longestBlock, longestHistory] = [200, 20_000, 100];
 const [historyName, openName] = ['leasehold-terminal', 'leasehold-terminal-open'];
+
+/** The first line of a table, whose lines must not wrap. */
+const tableHead = /^[A-Z]+ {2,}[A-Z]+ /;
 
 const firstAcquire = 'bin/leasehold acquire --holder alice --ttl 1h jobs/a';
 const firstManual = 'scripts/cluster.sh timeout n1';
@@ -24,8 +25,8 @@ const firstManual = 'scripts/cluster.sh timeout n1';
 export class Terminal extends EventTarget {
   isOpen = false;
 
-  /** @type {(text: string, ending: Promise<Ending>) => void} Called when an input without an OnRun starts to run. */
-  ontyped = () => {};
+  /** @type {(text: string, ended: Promise<Ending>) => void} Called when an input starts to run. */
+  oninput = () => {};
 
   #root = /** @type {HTMLElement} */ (document.getElementById('terminal'));
 
@@ -39,9 +40,6 @@ export class Terminal extends EventTarget {
   /** @type {string[]} The history and the new line, as the user has edited them. */
   #drafts = [...this.#history, ''];
   #position = this.#history.length;
-
-  /** @type {OnRun | undefined} It belongs to the proposed text in the input field. */
-  #onRun;
 
   /**
    * @param {App} app
@@ -86,7 +84,7 @@ export class Terminal extends EventTarget {
           h('p', null, 'Type a command, or “help”. Requests reach only the nodes in this tab. You could start with this line:'),
           h('button', { type: 'button', title: 'Run this line', onclick: runSuggestion }, h('code.command', null, suggestion)),
         ]),
-        this.#blocks.map(({ key, kind, text }) => h('pre', { key, class: kind }, text)))),
+        this.#blocks.map(({ key, kind, text }) => h('pre', { key, class: tableHead.test(text) ? `${kind} columns` : kind }, text)))),
       h('label.field.prompt', null, h('span', { 'aria-hidden': true }, this.session.isBusy ? '…' : '$'), h('textarea', {
         value: this.#drafts[this.#position], rows: 3, 'aria-label': 'Command', spellcheck: 'false', autocapitalize: 'off', autocorrect: 'off',
         oninput, onkeydown: (/** @type {KeyboardEvent} */ event) => this.#onKey(event),
@@ -97,16 +95,11 @@ export class Terminal extends EventTarget {
   /** @param {string} text */
   #edit(text) {
     this.#drafts[this.#position] = text;
-    if (!text) this.#onRun = undefined;
     this.draw();
   }
 
-  /**
-   * @param {string} text The new content of the input field, which receives the focus.
-   * @param {OnRun} [onRun]
-   */
-  propose(text, onRun) {
-    this.#onRun = onRun;
+  /** @param {string} text The new content of the input field, which receives the focus. */
+  propose(text) {
     this.#edit(text);
     this.#root.querySelector('textarea')?.focus();
   }
@@ -148,21 +141,16 @@ export class Terminal extends EventTarget {
     this.draw();
   }
 
-  /**
-   * @param {string} input
-   * @param {OnRun} [onRun]
-   */
-  submit(input, onRun = this.#onRun) {
+  /** @param {string} input */
+  submit(input) {
     const text = input.trim();
     if (!text) return;
     if (this.session.isBusy) return this.print('bad', 'A command is still running. Wait for it, or click “Stop”.\n');
     this.#remember(text);
     this.print('typed', `$ ${text}`);
     this.#root.querySelector('.scrollback')?.scrollTo(0, 0); // Its direction is reversed, so this is the end.
-    this.#onRun = undefined;
-    const ending = this.session.run(text);
-    if (onRun) onRun(ending);
-    else this.ontyped(text, ending);
+    this.oninput(text, this.session.run(text));
+    this.draw();
   }
 
   /** @param {string} text */

@@ -2,7 +2,7 @@
 //
 // A step is shown only up to its first open task: a question that has been neither answered nor skipped, or a
 // block of commands that is not complete (see tourprogress.mjs). So the text explains only what has happened.
-// Only an open block can be run or edited, because the commands of a closed block could spoil the later steps.
+// The student can read ahead, but can run only the current block, because each block relies on the blocks before it.
 
 import { parseRoute } from '../../web/model/route.mjs';
 import { cases, scenarios } from '../../web/scenarios/index.mjs';
@@ -17,7 +17,6 @@ import { isCommand, isQuestion, readSteps, rightChoice, wrongChoice } from './to
 /** @import { App } from '../../web/app.mjs' */
 /** @import { Scenario } from '../../web/scenarios/guide.mjs' */
 /** @import { Child } from '../../web/view/dom.mjs' */
-/** @import { Ending } from './session.mjs' */
 /** @import { Terminal } from './terminal.mjs' */
 
 /** The choice of a student who has skipped the question. The other choices count from 1. */
@@ -75,13 +74,13 @@ export class Tour {
     terminal.addEventListener('change', () => (this.isOpen && !terminal.isOpen ? this.toggle() : this.#draw()));
     terminal.script.onmode = () => terminal.draw();
     this.#progress = new Progress(app, terminal, this.#steps);
-    this.#progress.onclose = (block) => this.#reveal(block);
-    terminal.ontyped = (text, ending) => this.#progress.followInput(this.#step, text, ending);
+    this.#progress.oncomplete = (block) => this.#reveal(block);
+    terminal.oninput = (text, ended) => this.#progress.follow(text, ended).then(() => this.#draw());
     setInterval(() => this.#refresh(), refreshPeriod);
   }
 
-  /** Whether the student is in the middle of the tour, and has completed some of it. */
-  get isHalfway() { return this.isOpen && this.#progress.hasBegun && this.#position < this.#steps.length - 1; }
+  /** Whether the student is in the middle of the tour, and has run some of it. */
+  get isHalfway() { return this.isOpen && this.#progress.reached > 0 && this.#position < this.#steps.length - 1; }
 
   get #step() { return this.#steps[this.#position]; }
 
@@ -95,7 +94,7 @@ export class Tour {
 
   #refresh() {
     if (!this.isOpen) return;
-    this.#progress.readLog();
+    this.#progress.update();
     this.#draw();
   }
 
@@ -122,7 +121,7 @@ export class Tour {
     if (!this.isOpen) return render(this.#root, null);
     const position = this.#position;
     const { title, elements } = this.#step;
-    const firstTask = elements.findIndex((element) => this.#progress.isOpen(element));
+    const firstTask = elements.findIndex((element) => this.#isOpen(element));
     const shown = firstTask < 0 ? elements : elements.slice(0, firstTask + 1);
     const onward = { class: firstTask < 0 && 'main' };
     render(this.#root, h('section', { 'aria-label': 'Tour' },
@@ -131,11 +130,37 @@ export class Tour {
         h('article', { tabindex: 0, 'aria-label': title, 'aria-live': 'polite' },
           h('h3', null, title),
           shown.map((element) => this.#element(element))),
-        h('p.bad.warning', { role: 'status' }, this.#progress.warning(this.#step)),
+        h('p.warning', { role: 'status' }, this.#note()),
         h('div.row.turn', null,
           button('Start over', askToStartOver),
           button('Back', () => this.#go(position - 1), { class: 'push', disabled: position === 0 }),
           position < this.#steps.length - 1 ? button('Next', () => this.#go(position + 1), onward) : button('Finish', () => this.toggle(), onward)))));
+  }
+
+  /** @type {(element: Element) => boolean} Reports whether an element is an open task. A complete block settles the question before it. */
+  #isOpen(element) {
+    if (isQuestion(element)) return !this.#choices.has(this.#position) && this.#isOpen(this.#blockAfter(element));
+    return isCommand(element) && !this.#progress.isComplete(element);
+  }
+
+  /** @param {Element} question */
+  #blockAfter(question) {
+    const { elements } = this.#step;
+    return elements.slice(elements.indexOf(question)).filter(isCommand)[0];
+  }
+
+  /** Says how the step relates to the current block. */
+  #note() {
+    const { current, reached, warning } = this.#progress;
+    if (this.#position < reached) return 'You have passed this step. The picture may have moved on since then, so it may not match the text.';
+    if (!current || this.#position < current.position) return '';
+    if (this.#position === current.position) return warning && h('span.bad', null, warning);
+    const { title, view } = this.#steps[current.position];
+    const onclick = (/** @type {Event} */ click) => {
+      click.preventDefault();
+      this.#go(current.position);
+    };
+    return [h('a', { href: view, onclick }, `Step ${current.position + 1}, “${title}”`), ', comes first.'];
   }
 
   /** @type {(element: Element) => Child} */
@@ -147,7 +172,7 @@ export class Tour {
     if (!rightChoice(element)) return this.#prose(element);
     const [answer, ...reason] = element.childNodes;
     const verdict = rightChoice(element) === choice ? answer.textContent?.replace(/^[^:]*/, 'Your prediction was right') : answer.textContent;
-    return h('p', null, h('b', null, verdict), ` ${this.#progress.explanation(this.#step)}`, reason.map(this.#prose));
+    return h('p', null, h('b', null, verdict), ` ${this.#progress.explanation(this.#position)}`, reason.map(this.#prose));
   }
 
   /** @type {(node: Node) => Child} */
@@ -174,21 +199,20 @@ export class Tour {
   /** @param {Element} question */
   #question(question) {
     const position = this.#position;
-    const { elements } = this.#step;
-    const block = elements.slice(elements.indexOf(question)).find(isCommand);
-    const isSettled = block && (!this.#progress.isOpen(block) || this.#progress.running === block);
+    const { current, isRunning } = this.#progress;
+    const block = this.#blockAfter(question);
+    const isSettled = !this.#isOpen(block) || (isRunning && current?.element === block);
     const choose = (/** @type {number} */ choice) => {
       if (isSettled) return;
       this.#choices.set(position, choice);
-      this.#progress.answer(question);
       this.#draw();
-      /** @type {HTMLElement | null} */ (this.#root.querySelector('.commands .main'))?.focus();
+      /** @type {HTMLElement | null} */ (this.#root.querySelector('.commands .main, .warning a'))?.focus();
     };
     return h('div.question', { role: 'group', 'aria-label': 'Your prediction' },
       [...question.children].map((item, i) => button(`${i + 1}. ${item.textContent}`, () => choose(i + 1), {
-        'aria-pressed': this.#choices.get(position) === i + 1, 'aria-disabled': Boolean(isSettled),
+        'aria-pressed': this.#choices.get(position) === i + 1, 'aria-disabled': isSettled,
       })),
-      this.#progress.isOpen(question) && h('button.skip', { type: 'button', onclick: () => choose(noChoice) }, 'Skip the question'));
+      this.#isOpen(question) && h('button.skip', { type: 'button', onclick: () => choose(noChoice) }, 'Skip the question'));
   }
 
   /** @param {Element} block */
@@ -196,24 +220,17 @@ export class Tour {
     const { terminal } = this;
     const progress = this.#progress;
     const text = block.textContent?.trim() ?? '';
-    const isOpen = progress.isOpen(block);
-    const mayRun = isOpen && !terminal.session.isBusy && !progress.running;
-    const onRun = (/** @type {Promise<Ending>} */ ending) => {
-      progress.followRun(block, ending).then(() => this.#draw());
-      this.#draw();
-    };
+    const isCurrent = progress.current?.element === block;
+    const mayRun = isCurrent && !terminal.session.isBusy && !progress.isRunning;
     const run = () => {
       if (!mayRun) return;
       this.#showPicture();
-      terminal.submit(text, onRun);
+      terminal.submit(text);
     };
-    const isComplete = progress.isComplete(block);
-    const idleLabel = isOpen ? 'Run' : isComplete ? 'Done' : 'Not completed';
+    const label = progress.isComplete(block) ? [icon('ok'), 'Done'] : [icon('play'), isCurrent && progress.isRunning ? 'Running…' : 'Run'];
     return h('div.commands', null, text.split('\n').map((line) => h('code', null, line)), h('div.row', null,
-      h('button.btn', { type: 'button', onclick: run, class: isOpen && 'main', 'aria-disabled': !mayRun },
-        isOpen && icon('play'), isComplete && icon('ok'), progress.running === block ? 'Running…' : idleLabel),
-      isOpen && button('Edit', () => terminal.propose(text, onRun), { title: 'Copy the commands to the terminal, where Enter runs them', disabled: !mayRun }),
-      mayRun && progress.hasFailed(block) && h('button.skip', { type: 'button', onclick: () => progress.close(block) }, 'Read on anyway')));
+      h('button.btn', { type: 'button', onclick: run, class: isCurrent && 'main', 'aria-disabled': !mayRun }, label),
+      isCurrent && button('Edit', () => terminal.propose(text), { title: 'Copy the commands to the terminal, where you can try variations', disabled: !mayRun })));
   }
 
   /** @type {(block: Element) => void} Shows the text below a block, and scrolls as far as is possible without hiding the beginning of that text. */

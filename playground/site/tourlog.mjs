@@ -13,6 +13,7 @@
  *   The last name is the holder after the block.
  * @property {(facts: Facts) => boolean} [isDone] Recognizes the block's effect, however the student has caused it.
  * @property {(facts: Facts) => string} [obstacle] Names any other fact that makes the block's result impossible.
+ * @property {boolean} [isSplit] Whether the block runs during a partition.
  * @property {(facts: Facts) => string} [explain] Adds to the answer of the step's question.
  */
 
@@ -84,13 +85,13 @@ export const expectations = {
   'Let the lease expire': [{ lease: nightly, holders: [nobody, 'alice', 'bob'], isDone: hasToken('BOB', 'bob'), explain: explainBobsToken }],
   'Write without a token': [bobHolds],
   'Write with a token': [{ ...bobHolds, isDone: aliceWroteFirst, obstacle: spoiledWrite }],
-  'Reject a stale write': [bobHolds],
+  'Reject a stale write': [{ ...bobHolds, obstacle: spoiledWrite }],
   'Kill the leader': [bobHolds],
   'Lose the quorum': [bobHolds, bobHolds],
   'Split the network': [
     {},
-    { lease: weekly, holders: [nobody, 'bob'], isDone: holds(weekly, 'bob') },
-    { lease: weekly, holders: ['bob'], obstacle: missingPartition },
+    { lease: weekly, holders: [nobody, 'bob'], isDone: holds(weekly, 'bob'), isSplit: true },
+    { lease: weekly, holders: ['bob'], obstacle: missingPartition, isSplit: true },
   ],
 };
 
@@ -109,4 +110,21 @@ function wrongHolder({ lease = '', holders = [] }, facts) {
   if (holders.includes(isGrant ? change.holder ?? '' : nobody)) return '';
   const fact = isGrant ? `it was granted to ${change.holder}` : `${change.holder}’s grant ${endings.get(change.kind)}`;
   return `This step needs ${holders.at(-1)} to hold ${lease}, but ${fact} in log entry ${change.index}.`;
+}
+
+/**
+ * Names a fault that the commands of a block do not end by themselves, and the command that does. It returns '' if there is none.
+ * @param {Expectation} expectation
+ * @param {string} commands
+ * @param {Facts} facts
+ */
+export function remedy({ isSplit }, commands, { app }) {
+  const { nodes, faults } = app.current();
+  const remedies = [
+    ...nodes.filter(({ presence }) => presence === 'paused').map(({ id }) => [`${id} is paused`, `resume ${id}`]),
+    ...nodes.filter(({ presence }) => presence === 'down').map(({ id }) => [`${id} is down`, 'start']),
+    ...isSplit ? [] : faults.map(({ node }) => [`${node} has an injected fault`, 'heal']),
+  ];
+  const [fact, verb] = remedies.find(([, command]) => !commands.includes(`cluster.sh ${command}`)) ?? [];
+  return fact ? `Because ${fact}, type “scripts/cluster.sh ${verb}”, and run them again.` : '';
 }

@@ -161,64 +161,51 @@ func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 	p.waitForText("dialog", "“Freeze a client” is still open")
 }
 
-func TestPlayground_LetsAStudentEditAndSkipSteps(t *testing.T) {
-	p := openTour(t, "Let the lease expire")
-	p.click("Skip the question")
-	p.clickIn("#tour", "Run")
-	p.waitForText("#terminal", "ALICE is not set")
-	p.waitForText("#tour", "Complete step 2 first")
-	for _, size := range [][2]int64{{1024, 768}, {768, 1024}, {390, 800}} {
+func TestPlayground_TourAcceptsAnEditedBlockOnlyWithAllItsCommands(t *testing.T) {
+	p := openTourAt(t, "Write without a token")
+	for _, size := range [][2]int64{{1024, 768}, {768, 1024}, {390, 800}, {1366, 680}} {
 		p.resize(size[0], size[1])
 		p.checkWidth(fmt.Sprint("the tour at ", size))
 	}
-
-	// The failed attempt has not ended the skipped step, so the student can follow the advice.
-	p.resize(1366, 680)
-	p.turnTo("Back", "Acquire a lease")
-	p.runBlock()
-	p.runBlock()
-	if got := p.texts("#tour .warning")[0]; got != "" {
-		t.Errorf("after the skipped step was completed, the tour warns: %s", got)
-	}
-
-	p.turnTo("Next", "Heal the network")
-	p.waitForText("#tour", "You have not completed step 3")
+	p.runInstead("leasehold register put draft 'by alice, too late'; leasehold register get draft")
+	p.waitForText("#terminal .output", "value by alice, too late")
 	p.clickIn("#tour", "Edit")
-	p.waitFor("document.activeElement.value.endsWith('heal')")
+	p.waitFor("document.activeElement.value.endsWith('get draft')")
 	p.press("; leasehold renew; echo '<b>edited</b>'\r") // A block continues after a failure.
 	p.waitForText("#terminal .output", "<b>edited</b>")
 	p.waitForText(".commands", "Done")
 }
 
-func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
-	p := openTour(t, "Write with a token")
-	p.click("Skip the question")
-	p.runInstead("echo something else")
-	p.waitForText("#tour", "did not give the result")
-	p.waitForNoText("#tour", "is right")
-	p.click("Read on anyway")
-	p.waitForText("#tour", "is right")
-	p.waitForText("#tour", "which your commands did not give")
+func TestPlayground_TourNamesTheFaultThatFailsABlock(t *testing.T) {
+	p := openTour(t, "Acquire a lease")
+	p.enter("scripts/cluster.sh partition n1,n2; scripts/cluster.sh kill n2")
+	p.clickIn("#tour", "Run")
+	p.waitForText("#tour .warning", "did not give the result that the tour expects. Because n2 is down, type “scripts/cluster.sh start”, and run them again.")
+	p.enter("scripts/cluster.sh start")
+	p.waitForText("#tour .warning", "type “scripts/cluster.sh heal”")
+	p.enter("scripts/cluster.sh heal")
+	p.waitForText("#tour .warning", "Run them again")
+}
 
-	p.turnTo("Next", "What you have seen")
+func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
+	p := openTour(t, "What you have seen")
 	p.clickIn("#tour", "Figure 8")
 	p.waitFor("document.querySelector('dialog:modal')")
 	p.clickOn("dialog .main")
 	p.waitForText(".guide", "Figure 8")
 	p.click("Tour")
+	p.clickOn("#tour .warning a")
 	p.waitForText("#tour", "needs a cluster in automatic mode")
 }
 
-// typeBlocks types the commands of a step into the terminal, one line at a time, and waits until the tour has accepted them.
-func (p *page) typeBlocks(step string) {
+// typeLines types the commands of a step into the terminal, one line at a time.
+func (p *page) typeLines(step string) {
 	p.t.Helper()
 	for _, block := range commandsAndOutput.FindAllStringSubmatch(step, -1) {
 		for line := range strings.Lines(strings.NewReplacer("bin/", "", `--token "$BOB" report`, "report --token=$BOB").Replace(block[1])) {
 			p.enter(strings.TrimSpace(line))
 		}
-		p.waitForText("#tour article", collapseSpaces(block[2]))
 	}
-	p.waitFor("document.querySelector('#tour .turn .main')")
 }
 
 func TestPlayground_TourAcceptsTypedCommands(t *testing.T) {
@@ -228,7 +215,8 @@ func TestPlayground_TourAcceptsTypedCommands(t *testing.T) {
 	p.waitForText("#tour", "The refused request has entered the log")
 	for _, step := range tourSteps(t)[2:7] {
 		p.clickIn("#tour", "Next")
-		p.typeBlocks(step)
+		p.typeLines(step)
+		p.waitForText(".commands", "Done")
 		if got := p.texts("#tour .warning")[0]; got != "" {
 			t.Errorf("after the typed commands of %q, the tour warns: %s", p.texts("#tour h3")[0], got)
 		}
@@ -246,22 +234,35 @@ func (p *page) runBlock() {
 	p.waitFor("document.querySelectorAll('.commands:not(:has(.main))').length > %s", done)
 }
 
-// openTourWithAlice completes the steps in which alice acquires the lease and saves her token.
-func openTourWithAlice(t *testing.T) *page {
+// completeStepsBefore runs all open blocks up to the step with the title, and skips all questions including that step's.
+func (p *page) completeStepsBefore(title string) {
+	p.t.Helper()
+	for {
+		if len(p.texts(".question .skip")) > 0 {
+			p.click("Skip the question")
+		}
+		switch {
+		case p.texts("#tour h3")[0] == title:
+			return
+		case len(p.texts(".commands .main")) > 0:
+			p.runBlock()
+		default:
+			p.clickIn("#tour", "Next")
+		}
+	}
+}
+
+// openTourAt opens the tour, and completes the steps before the step with the title.
+func openTourAt(t *testing.T, title string) *page {
 	t.Helper()
 	p := openTour(t, "Acquire a lease")
-	p.runBlock()
-	p.runBlock()
-	p.turnTo("Next", "Find the token")
-	p.runBlock()
-	p.turnTo("Next", "Let the lease expire")
-	p.click("Skip the question")
+	p.completeStepsBefore(title)
 	return p
 }
 
 func TestPlayground_TourNamesTheEntryThatGaveBobTheLease(t *testing.T) {
 	t.Run("expire", func(t *testing.T) {
-		p := openTourWithAlice(t)
+		p := openTourAt(t, "Let the lease expire")
 		p.enter("leasehold acquire --holder bob --ttl 1h --wait 5m jobs/nightly &")
 		p.waitForText(".list", "bob")
 		p.enter(`leasehold renew --holder alice --token $ALICE --ttl 5s jobs/nightly`)
@@ -270,11 +271,14 @@ func TestPlayground_TourNamesTheEntryThatGaveBobTheLease(t *testing.T) {
 		p.waitForText("#tour article", "an expire entry at index "+p.terminalOutput()+".")
 	})
 	t.Run("acquire", func(t *testing.T) {
-		p := openTourWithAlice(t)
-		p.runInstead(`leasehold renew --holder alice --token $ALICE --ttl 5s jobs/nightly; echo renewed; sleep 9999`)
+		p := openTourAt(t, "Let the lease expire")
+		p.clickIn("#tour", "Edit")
+		p.waitFor("document.activeElement.matches('textarea')")
+		eval[bool](p, "document.activeElement.setSelectionRange(0, 0), true")
+		p.press("leasehold renew --holder alice --token $ALICE --ttl 5s jobs/nightly; echo renewed; sleep 9999; \r")
 		p.waitForText("#terminal .output", "renewed")
 		p.clickIn("#terminal", "Stop")
-		p.waitForText("#tour .warning", "These commands were stopped. Run them again.")
+		p.waitForText("#tour .warning", "These commands were stopped. Run them again")
 		eventually(t, func() error {
 			if p.enter("leasehold list"); strings.Contains(p.terminalOutput(), "alice") {
 				return errors.New("alice still holds the lease")
@@ -293,7 +297,7 @@ func TestPlayground_TourAdvisesNoRetryThatMustFail(t *testing.T) {
 	p.enter("leasehold acquire --holder carol --ttl 1h jobs/nightly")
 	p.clickIn("#tour", "Run")
 	p.waitForText("#terminal .output", `"held"`)
-	p.waitForText("#tour .commands", "Read on anyway")
+	p.waitForText("#tour .warning", "Start over")
 	match(t, `^This step needs alice to hold jobs/nightly, but it was granted to carol in log entry \d+. To see its result, click “Start over”.$`, p.texts("#tour .warning")[0])
 }
 
@@ -345,10 +349,10 @@ func TestPlayground_TourCanBeReadOnAPhone(t *testing.T) {
 func TestPlayground_TourKeepsItsWarningAndTheOutputInView(t *testing.T) {
 	for _, size := range [][2]int64{{390, 720}, {360, 560}, {844, 340}, {1024, 768}} {
 		t.Run(fmt.Sprint(size[0], "x", size[1]), func(t *testing.T) {
-			p := openTour(t, "Find the token")
+			p := openTour(t, "Acquire a lease")
 			p.resize(size[0], size[1])
-			p.clickIn("#tour", "Run")
-			p.waitForText("#tour .warning", "Complete step 2 first")
+			p.enter("leasehold acquire --holder carol --ttl 1h jobs/nightly")
+			p.waitForText("#tour .warning", "Start over")
 			p.waitForFrame()
 			if hidden := eval[int](p, "((e) => Math.floor(e.getBoundingClientRect().height) - "+visibleHeight+"(e))(document.querySelector('#tour .warning'))"); hidden > 2 {
 				t.Errorf("%d pixels of the warning are out of view, want none", hidden)
@@ -357,8 +361,8 @@ func TestPlayground_TourKeepsItsWarningAndTheOutputInView(t *testing.T) {
 			if got := eval[int](p, visibleHeight+"(document.querySelector('.scrollback'))"); got < 60 {
 				t.Errorf("after a typed command, the output has %d pixels, want at least 60", got)
 			}
-			p.saveTourPicture(3, fmt.Sprint(size[0], "x", size[1]))
-			p.clickIn("#tour", "Read on anyway") // The warning must not cover it permanently.
+			p.saveTourPicture(2, fmt.Sprint(size[0], "x", size[1]))
+			p.clickIn("#tour", "Edit") // The warning must not cover it permanently.
 		})
 	}
 }
@@ -389,8 +393,7 @@ func TestPlayground_TourLeadsToThePuzzles(t *testing.T) {
 }
 
 func TestPlayground_TourNamesAMissingPartition(t *testing.T) {
-	p := openTour(t, "Split the network")
-	p.click("Skip the question")
+	p := openTourAt(t, "Split the network")
 	p.runBlock()
 	p.runBlock()
 	p.enter("heal")
@@ -407,11 +410,24 @@ func TestPlayground_TourAsksBeforeAReloadOnlyIfStepsWouldBeLost(t *testing.T) {
 	}
 }
 
-func TestPlayground_TourWaitsForAnEarlierStep(t *testing.T) {
-	p := openTourWithAlice(t)
-	p.runInstead("sleep 9999")
-	p.clickIn("#tour", "Next")
-	p.waitForText("#tour .warning", "The commands of step 4 are still running.")
-	p.clickIn("#terminal", "Stop")
-	p.waitForText("#tour .warning", "Complete step 4 first")
+func TestPlayground_TourShowsItsFocusAndKeepsColumnsOnAPhone(t *testing.T) {
+	p := openTourAt(t, "Find the token")
+	p.resize(390, 720)
+	p.pressButton("#tour .turn .push") // Back
+	p.waitFor("document.activeElement.matches('#tour article')")
+	if style := eval[string](p, "getComputedStyle(document.activeElement).outline"); !strings.Contains(style, "solid 2px") {
+		t.Errorf("the focused text has the outline %q, want a ring", style)
+	}
+
+	p.enter("leasehold list", "REMAINING")
+	p.saveTourPicture(3, "list")
+	const boxOf = `((pattern) => {
+		const text = document.querySelector('#terminal .output').firstChild, found = pattern.exec(text.data), range = new Range();
+		range.setStart(text, found.index);
+		range.setEnd(text, found.index + found[0].length);
+		return range.getBoundingClientRect();
+	})`
+	p.waitFor(`((head, cell) => Math.abs(head.left - cell.left) < 1 && cell.top - head.top < 20 && head.right <= innerWidth)(` +
+		boxOf + `(/REMAINING/), ` + boxOf + `(/59m\d+/))`)
+	p.checkWidth("the list")
 }
