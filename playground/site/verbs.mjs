@@ -32,6 +32,9 @@ const pollPeriod = 100;
 /** @type {Result<null>} */
 const success = { ok: true, status: 200, body: null, node: '' };
 
+const helpAdvice = 'To see what it can run, type: scripts/cluster.sh help';
+const newClusterAdvice = 'To start anew, in either mode, click “New cluster”.';
+
 /** One command. Its methods throw an error whose message is meant for the user. */
 export class Invocation {
   /**
@@ -49,24 +52,24 @@ export class Invocation {
   async cluster([verb = 'help', ...args]) {
     if (['help', '-h'].includes(verb) || [verb, ...args].includes('--help')) return this.#say(clusterUsage);
     const words = args.flatMap((arg) => arg.split(',')).filter(Boolean);
-    const isMode = words.length === 1 && /^--(no-)?manual$/.test(words[0]);
-    if (verb === 'wipe' || (verb === 'start' && words.some((word) => /^(\d+|--.*)$/.test(word)))) {
-      throw new Error('The playground always has five nodes. To start anew, in either mode, click “New cluster”.');
-    }
-    if (words.some((word) => /^--(no-)?slow$/.test(word))) throw new Error('The nodes of the playground always run in slow mode.');
+    const isMode = verb === 'restart' && /^--(no-)?manual$/.test(words.join(' '));
+    const flag = !isMode && words.find((word) => word.startsWith('-'));
+    if (flag) throw new Error(`The playground cannot run “${clip(verb, 40)}” with the flag ${clip(flag, 40)}. ${verb === 'start' ? newClusterAdvice : helpAdvice}`);
+    const hasSize = verb === 'start' && words.some((word) => /^\d+$/.test(word));
+    if (verb === 'wipe' || hasSize) throw new Error(`The playground always has five nodes. ${newClusterAdvice}`);
     if (verb === 'partition' && args.filter((arg) => /\w,\w/.test(arg)).length > 1) throw new Error('“partition” takes only one side. The other nodes form the second side.');
     if (['status', 'heal'].includes(verb) && words.length > 0) throw new Error(`“${verb}” takes no arguments.`);
     switch (verb) {
       case 'status':
         return this.#status();
       case 'kill': case 'pause': case 'resume': case 'start': case 'restart':
-        return verb === 'restart' && isMode ? this.#switchMode(words[0] === '--manual') : this.#controlAll(verb, words);
+        return isMode ? this.#switchMode(words[0] === '--manual') : this.#controlAll(verb, words);
       case 'partition': case 'isolate': case 'heal':
         return this.#partition(verb, words);
       case 'timeout': case 'compact': case 'limit':
         return this.#drive(verb, words);
     }
-    throw new Error(`The playground cannot run “${clip(verb, 40)}”. To see what it can run, type: scripts/cluster.sh help`);
+    throw new Error(`The playground cannot run “${clip(verb, 40)}”. ${helpAdvice}`);
   }
 
   /** @param {number} seconds The wait is listed, because a fault or a lease may end during it. */
