@@ -30,7 +30,7 @@ func runCommand(instance js.Value) int {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	instance.Set("onsignal", js.FuncOf(func(_ js.Value, args []js.Value) any {
-		cancel(signaled{&supervise.SignalError{Signal: syscall.Signal(args[0].Int())}})
+		cancel(&supervise.SignalError{Signal: syscall.Signal(args[0].Int())})
 		return nil
 	}))
 	// Go limits os.Args to 8 KiB in a browser, so the arguments do not arrive there.
@@ -65,15 +65,6 @@ func (r reporter) RoundTrip(req *http.Request) (*http.Response, error) {
 		r.command.Call("notify", "receive", 0)
 	}
 	return resp, err
-}
-
-// signaled adds the name of a signal. In a browser, package syscall has no names, and its SIGTERM is 6.
-type signaled struct{ cause *supervise.SignalError }
-
-func (s signaled) Unwrap() error { return s.cause }
-
-func (s signaled) Error() string {
-	return "ended by signal: " + map[syscall.Signal]string{2: "interrupt", 15: "terminated"}[s.cause.Signal]
 }
 
 // stream is the standard output or the standard error of a command.

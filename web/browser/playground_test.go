@@ -147,6 +147,20 @@ func TestPlayground_NamesTheCauseOfARefusal(t *testing.T) {
 	}
 }
 
+func TestPlayground_NamesTheSignalThatEndsAWait(t *testing.T) {
+	p := openPlayground(t, "?manual")
+	p.enter("timeout n1", "n1 is now the leader")
+	for signal, name := range map[string]string{"INT": "interrupt", "TERM": "terminated"} {
+		p.enter("leasehold acquire --holder alice --ttl 1h " + name)
+		// With its own request ID, the command does not withdraw the request, and reports an unknown outcome.
+		p.enter(fmt.Sprintf("leasehold acquire --holder bob --wait 5m --request-id %s %[1]s &", name))
+		p.waitFor("fetch(new URL(%s, location).href).then((r) => r.json()).then((lease) => window.queued = lease.waiters && lease.name), window.queued === %s",
+			"nodes/n1/v1/leases/"+name, name)
+		p.enter("kill -" + signal + " $!")
+		p.waitForText("#terminal pre", "ended by signal: "+name+"; the request may or may not have taken effect")
+	}
+}
+
 func TestPlayground_SavesAFileThatThePuzzleAccepts(t *testing.T) {
 	p := openPlayground(t, "?manual")
 	p.clickOn(".node[data-node=n1]")
