@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
@@ -479,4 +480,31 @@ func TestLeaseCard_AcquiresSelectsAndRewinds(t *testing.T) {
 	p.click("Back to live")
 	p.clickOn(".lease.on")
 	p.waitFor(textsOf+".join() === 'a,b,c'", rows)
+}
+
+// heldPolls keeps the page's requests to one node in flight until the test calls releasePolls.
+const heldPolls = `{
+	const [send, released] = [fetch, new Promise((resolve) => { window.releasePolls = resolve; })];
+	window.fetch = (url, options) => (String(url).startsWith(%s) ? released.then(() => send(url, options)) : send(url, options));
+}`
+
+func TestLeasesDoNotReportAMissingLeaderWhileConnecting(t *testing.T) {
+	c := startCluster(t, 3, steady...)
+	token := c.acquire("jobs/nightly", "alice")
+	leader := c.leader()
+	follower := c.others(leader)[0]
+	follower.waitUntilApplied(token)
+	p := open(t, "about:blank")
+	script := cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: format(heldPolls, leader.url)}
+	if _, err := chromedp.Call(p.ctx, cdppage.AddScriptToEvaluateOnNewDocument, script); err != nil {
+		t.Fatal(err)
+	}
+	p.navigate(follower.url + "/#leases")
+	p.waitForText("#leases", "nightly")
+	p.waitForStatus("Connecting…")
+	if shown := p.texts("main")[0]; strings.Contains(strings.ToLower(shown), "no leader") {
+		t.Errorf("before the leader's first report, the view shows %q, want no claim about a leader", shown)
+	}
+	eval[bool](p, "releasePolls(), true")
+	p.waitForText(".foot", "Live")
 }

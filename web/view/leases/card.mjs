@@ -2,13 +2,12 @@
 
 import { committedIndex } from '../../model/cluster.mjs';
 import { cardRows, summarize } from '../../model/leasepast.mjs';
-import { isLed, timersRun } from '../../model/leases.mjs';
 import { number } from '../../model/words.mjs';
 import { button, cardHead, userText } from '../controls.mjs';
 import { fieldsOf } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
 import { acquire, acquireFields, askToAcquire } from './actions.mjs';
-import { dash, expiry, holderOf, isUnapplied, noLeaderNote, unappliedNote } from './parts.mjs';
+import { clockOf, dash, expiry, holderOf, isConnecting, isUnapplied, noLeaderNote, unappliedNote } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Cluster } from '../../model/cluster.mjs' */
@@ -44,8 +43,7 @@ export function leaseCard(app, options) {
   app.leases.show({ prefix: '', selected, visible, queues: true });
   if (first && live) return firstLease(app, select);
 
-  const term = summary?.term ?? 0;
-  const clock = { t: cluster.t, running: timersRun(cluster.leader, term), hasLeader: isLed(cluster.leader, term) };
+  const clock = clockOf(cluster, summary?.term ?? 0, live && isConnecting(cluster));
   const column = (/** @type {string} */ name) => rows.length > 0 && h('span.wide', { 'aria-hidden': true }, name);
   return h('section.card.list', { 'aria-label': 'Leases', tabindex: -1 },
     h('div.lease.titles', null,

@@ -1,16 +1,23 @@
 // The parts of a lease that the card, the table and the details share.
 
-import { lowFraction, remaining } from '../../model/leases.mjs';
+import { isLed, lowFraction, remaining, timersRun } from '../../model/leases.mjs';
 import { clip, duration } from '../../model/words.mjs';
 import { ttlBar, userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
 
 /** @import { App } from '../../app.mjs' */
+/** @import { Cluster } from '../../model/cluster.mjs' */
 /** @import { LeaseState } from '../../model/leases.mjs' */
 
 /** @typedef {{t: number, running: boolean, hasLeader: boolean}} Clock The time on the screen, and whether timers run. */
 
 export const noLeaderNote = 'No leader is known, and only a leader expires leases. A new leader restarts every TTL, unless the expiry is already in its log.';
+
+/** @type {(cluster: Cluster) => boolean} Reports whether the leader may be a node whose first poll is still in flight. */
+export const isConnecting = ({ leader, nodes }) => !leader && nodes.some((node) => node.presence === 'unknown' && !node.status);
+
+/** @type {(cluster: Cluster, term: number, connecting: boolean) => Clock} Until the nodes have reported, nothing shows that the timers have stopped. */
+export const clockOf = ({ t, leader }, term, connecting) => ({ t, running: connecting || timersRun(leader, term), hasLeader: connecting || isLed(leader, term) });
 
 export const unappliedNote = 'A node that has just started knows no leases until a leader tells it which entries are committed.';
 

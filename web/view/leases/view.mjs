@@ -2,7 +2,7 @@
 
 import { clusterAt, isUp } from '../../model/cluster.mjs';
 import { listLeases } from '../../model/leaselist.mjs';
-import { isLed, maxLeases, timersRun } from '../../model/leases.mjs';
+import { maxLeases } from '../../model/leases.mjs';
 import { isValidPrefix, nameRule } from '../../model/names.mjs';
 import { count, number } from '../../model/words.mjs';
 import { button, searchField, userText } from '../controls.mjs';
@@ -11,7 +11,7 @@ import { at, crown, drawing, termClass } from '../shapes.mjs';
 import { VirtualTable } from '../table.mjs';
 import { askToAcquire } from './actions.mjs';
 import { leaseDetails } from './details.mjs';
-import { age, dash, expiry, holderOf, isUnapplied, noLeaderNote, unappliedNote } from './parts.mjs';
+import { age, clockOf, dash, expiry, holderOf, isConnecting, isUnapplied, noLeaderNote, unappliedNote } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Category, Column, Listing, Query } from '../../model/leaselist.mjs' */
@@ -67,8 +67,7 @@ export class LeasesView {
     const { app } = this;
     const { table } = app.leases;
     if (this.#life !== app.history.life) [this.#life, this.#selected] = [app.history.life, ''];
-    const { leader } = app.cluster;
-    const clock = { t: app.now, running: timersRun(leader, table.term), hasLeader: isLed(leader, table.term) };
+    const clock = clockOf(app.cluster, table.term, isConnecting(app.cluster));
     const listing = this.#list(clock);
     const { rows } = listing;
 
@@ -252,7 +251,7 @@ const rowID = (name) => `lease:${name}`;
 
 /** @param {App} app */
 function freshness({ events, cluster }) {
-  if (Number.isNaN(events.index)) return '';
+  if (Number.isNaN(events.index) || isConnecting(cluster)) return '';
   if (!events.node) return h('span.bad', null, `Not connected, as of index ${events.index}`);
   return cluster.leader ? `Live, as of index ${events.index}` : h('span.bad', { title: noLeaderNote }, `No leader, as of index ${events.index}`);
 }
@@ -266,7 +265,7 @@ function nodesCard({ cluster, history, now }) {
   const settled = Math.max(0, ...clusterAt(history, now - 1000).nodes.map((node) => node.commit));
   const down = cluster.nodes.filter((node) => !isUp(node) && node.presence !== 'unknown');
   const behind = cluster.nodes.filter((node) => node.presence === 'up' && !node.staleFor && node.commit < settled);
-  const problems = [!cluster.leader && 'No leader', down.length > 0 && `${down.length} down`, behind.length > 0 && `${behind.length} behind`];
+  const problems = [!cluster.leader && !isConnecting(cluster) && 'No leader', down.length > 0 && `${down.length} down`, behind.length > 0 && `${behind.length} behind`];
   const trouble = cluster.nodes.length > 0 && problems.filter(Boolean).join(', ');
   return h('a.card.stat.node-strip', { href: '#cluster' },
     h('span.row', null, 'Nodes',
