@@ -20,7 +20,7 @@ import (
 
 var screenshots = flag.String("screenshots", "", "save a screenshot of each failed test, and of each step of the tour and of a scenario in manual mode, in this `directory`")
 
-// A page is the only tab of its own browser. Its methods fail the test if they do not succeed.
+// A page is a tab of a browser. Its methods fail the test if they do not succeed.
 //
 // Methods that take a JavaScript expression replace each %s in it with a value, encoded as JSON.
 type page struct {
@@ -41,7 +41,7 @@ func needChromium(t testing.TB) string {
 	return ""
 }
 
-// open opens a URL in a window of 1440×900. When the test ends, any message on the browser's console that
+// open opens a URL in a new browser, in a window of 1440×900. When the test ends, any message on the browser's console that
 // the test has not declared as expected fails the test (see checks_test.go).
 func open(t testing.TB, url string, options ...chromedp.ExecAllocatorOption) *page {
 	t.Helper()
@@ -54,6 +54,12 @@ func open(t testing.TB, url string, options ...chromedp.ExecAllocatorOption) *pa
 	}, options)
 	ctx, stopBrowser := chromedp.NewExecAllocator(context.Background(), options...)
 	t.Cleanup(stopBrowser)
+	return openTab(ctx, t, url)
+}
+
+// openTab is like open. If ctx belongs to a page, the new tab shares that page's browser.
+func openTab(ctx context.Context, t testing.TB, url string) *page {
+	t.Helper()
 	ctx, closeTab := chromedp.NewContext(ctx)
 	if err := chromedp.Do(ctx); err != nil {
 		t.Fatalf("start Chromium: %v", err)

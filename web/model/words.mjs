@@ -53,3 +53,6 @@ export function failureText({ code, detail }) {
   const mayBeApplied = code === 'outcome_unknown' || code === 'internal';
   return `${mayBeApplied ? 'The outcome is unknown' : 'The request failed'}: ${detail}.`;
 }
+
+/** @param {boolean} manual */
+export const modeName = (manual) => (manual ? 'manual mode' : 'automatic mode');

@@ -107,12 +107,12 @@ export class Fencing {
   /** Behind a gateway, the waiters of several tabs would take all six connections, so only one tab runs clients. */
   #stopOtherTabs() {
     this.#tabs ??= new BroadcastChannel('leasehold-fencing');
-    this.#tabs.onmessage = () => this.stopClients();
+    this.#tabs.onmessage = () => this.stopClients('Another tab of this browser has started a client. Only one tab can run clients at this address, so the clients of this tab have stopped.');
     this.#tabs.postMessage('stop');
   }
 
-  async stopClients() {
-    await Promise.all(this.clients.map((client) => client.stop()));
+  async stopClients(failure = '') {
+    await Promise.all(this.clients.map((client) => client.stop(failure)));
   }
 
   /**

@@ -47,8 +47,8 @@ export class Client {
    */
   after = () => {};
 
-  /** The message with which the cluster refused an acquire and so stopped the client, or ''. */
-  refusal = '';
+  /** Says why the client has stopped although neither the user nor a scenario has asked for that, or is ''. */
+  failure = '';
 
   #environment;
   #stopping = new AbortController();
@@ -96,7 +96,8 @@ export class Client {
   }
 
   /** Resolves when the client has left the queue and released its lease, or has failed to do so. */
-  stop() {
+  stop(failure = '') {
+    if (this.#running) this.failure = failure;
     this.#note({ state: 'stopped', frozen: false });
     this.#stopping.abort();
     this.#thaw();
@@ -153,8 +154,7 @@ export class Client {
       if (result.body.code === 'wait_timeout' || result.body.code === 'request_ended') {
         this.#note({ state: 'idle' });
       } else {
-        this.refusal = failureText(result.body);
-        this.stop();
+        this.stop(failureText(result.body));
       }
     }
     return result.ok;

@@ -52,6 +52,7 @@ export const crash = {
     if (!election?.replayable) throw new ScenarioError('The traces do not contain the election. Start the scenario again.');
 
     const recording = recordElection(history, election);
+    run.loss = () => ''; // the replay needs no mode
     let t = recording.from;
     for (const [i, { title, text, until }] of chaptersOf(recording, old.id).entries()) {
       if (player.recording !== recording) player.replay(recording);

@@ -27,6 +27,8 @@ import { must, ScenarioError } from './guide.mjs';
 // Another tab may be using the first name. Registers are permanent, so the names are not random.
 const names = [demoName, `${demoName}-2`, `${demoName}-3`, `${demoName}-4`];
 
+const discarded = 'The cluster has been recreated, or restored from a backup, so the web UI has discarded the clients and their recording.';
+
 const renewalsBeforeFreeze = 3;
 const writesBeforeWake = 3;
 
@@ -126,14 +128,12 @@ async function begin(app, run, sendsTokens) {
     /** @type {Playback} */
     const playback = { recording: null, origin: start, t: start, stop: start + 2700, end: Infinity };
     fencing.playback = playback;
+    run.loss = () => (fencing.playback === playback ? fencing.clients.find(({ failure }) => failure)?.failure ?? '' : discarded);
     /** @type {Take} */
     const take = { alice, playback, lateWrite: null };
     direct(app, run, take);
     alice.start();
-    const outcome = await run.until('Alice’s lease', () => {
-      if (alice.refusal) throw new ScenarioError(alice.refusal);
-      return fencing.watch.events.find((event) => event.request_id?.startsWith(alice.diary.id));
-    });
+    const outcome = await run.until('Alice’s lease', () => fencing.watch.events.find((event) => event.request_id?.startsWith(alice.diary.id)));
     playback.origin = outcome.t;
     if (outcome.kind === 'granted') return take;
   }

@@ -1,7 +1,7 @@
 // Runs a guided scenario. A scenario is an async function that acts on the real cluster and then
 // describes what happened. Each step waits for the user, and no timer runs across a step.
 
-import { failureText } from '../model/words.mjs';
+import { failureText, modeName } from '../model/words.mjs';
 import { sleep } from '../net/api.mjs';
 
 /** @import { App } from '../app.mjs' */
@@ -45,7 +45,18 @@ export function must(result) {
   return result.body;
 }
 
-/** One run of a scenario. Once the user has ended it, every method that waits rejects. */
+/**
+ * Names a node that is not in the mode that a scenario needs, or returns ''. It reads the latest
+ * statuses, because the picture of the cluster can trail a switch.
+ * @param {App} app
+ * @param {Scenario} scenario
+ */
+export function wrongMode({ history }, { manual }) {
+  const node = [...history.nodes.values()].find(({ responds, status }) => responds && Boolean(status?.manual) !== manual);
+  return node && manual !== undefined ? `The scenario needs ${modeName(manual)}, but ${node.id} now runs in ${modeName(!manual)}.` : '';
+}
+
+/** One run of a scenario. Once it has ended, every method that waits rejects. */
 export class Run {
   step = 1;
   title = '';
@@ -77,6 +88,9 @@ export class Run {
 
   /** @type {ShownStep[]} Everything that the user has read and left behind. */
   earlier = [];
+
+  /** Says what the run needs and has lost, which ends the run, or returns ''. A scenario replaces it when its needs change. */
+  loss = () => '';
 
   #ended = new AbortController();
 
@@ -155,22 +169,43 @@ export class Run {
     this.#cleanups.push(cleanup);
   }
 
+  /** Ends the run as soon as it has a loss, whether it is working or waiting for the user. */
+  async watch() {
+    while (!this.signal.aborted && !this.loss()) await sleep(100, this.signal);
+    if (!this.signal.aborted) this.end(new ScenarioError(this.loss()));
+  }
+
   next(choice = 0) {
     if (!this.action && this.choices.length === 0) return;
     Object.assign(this, { action: '', choices: [] });
     this.#proceed(choice);
   }
 
-  end() {
-    this.#ended.abort();
+  /** @param {ScenarioError} [error] It is omitted if the run has not failed. */
+  end(error) {
+    this.#ended.abort(error);
     this.#proceed(0);
   }
 
   async cleanUp() {
+    this.end();
     Object.assign(this, { title: 'Cleaning up', text: 'The scenario is undoing what it did to the cluster.', action: '', choices: [], prediction: undefined, aside: undefined });
     this.redraw();
     for (const cleanup of this.#cleanups.reverse()) await cleanup();
   }
+}
+
+/**
+ * Says why a run has failed. A switch of the mode first stops all nodes, so requests fail before any node reports the new mode.
+ * @param {App} app
+ * @param {Run} run
+ * @param {ScenarioError} error
+ */
+async function causeOf(app, run, error) {
+  const failedAt = performance.now();
+  const haveReported = () => [...app.history.nodes.values()].filter(({ statusAt }) => statusAt >= failedAt).length >= app.current().majority;
+  if (run.scenario.manual !== undefined) await run.until('the nodes to report', haveReported).catch(() => {}); // without reports, the error stands
+  return run.loss() || error.message;
 }
 
 /**
@@ -184,10 +219,12 @@ export async function startScenario(app, scenario) {
   app.run = run;
   app.navigate(scenario.view);
   app.transcript.addGap('a scenario has acted on the cluster');
+  run.loss = () => wrongMode(app, scenario);
+  run.watch();
   try {
     await scenario.play(app, run);
   } catch (error) {
-    if (error instanceof ScenarioError) return error.message;
+    if (error instanceof ScenarioError) return await causeOf(app, run, error);
     if (!run.signal.aborted) throw error;
   } finally {
     await run.cleanUp();

@@ -86,5 +86,5 @@ test('a client whose key may not acquire stops and keeps the reason', async (t) 
   const { client, pending, passTime, expect } = startClient(t);
   (await expect('/v1/acquire')).respond({ code: 'forbidden', detail: 'requires the write role' }, 403);
   await passTime();
-  assert.deepEqual([client.now.state, client.refusal, pending], ['stopped', 'The request failed: requires the write role.', []]);
+  assert.deepEqual([client.now.state, client.failure, pending], ['stopped', 'The request failed: requires the write role.', []]);
 });

@@ -1,7 +1,7 @@
 // The bar at the top of a view: the choice of scenarios, the welcome, or the current step.
 
 import { host } from '../model/host.mjs';
-import { startScenario } from '../scenarios/guide.mjs';
+import { startScenario, wrongMode } from '../scenarios/guide.mjs';
 import { cases, scenarios } from '../scenarios/index.mjs';
 import { iconButton, shellCommand } from './controls.mjs';
 import { showDialog } from './dialogs.mjs';
@@ -35,12 +35,15 @@ export async function offerScenario(app, scenario) {
   const obstacle = scenario.obstacle(app);
   if (obstacle) return showDialog({ title: name, body: h('p', null, obstacle) });
   const reason = `“${name}” needs ${manual ? 'manual mode, in which no election starts by itself' : 'election timers that fire by themselves'}.`;
-  if (manual !== undefined && manual !== app.cluster.manual && !await offerMode(app, manual, reason)) return;
+  const needsSwitch = manual !== undefined && (manual !== app.cluster.manual || wrongMode(app, scenario));
+  if (needsSwitch && !await offerMode(app, manual, reason)) return;
   app.focus('.guide .main');
   const failure = await startScenario(app, scenario);
-  if (!manual || !app.current().manual) return failure && app.notify(failure, { bad: true });
+  const title = failure && `“${name}” could not finish`;
+  // A toast would expire while the user is in another tab.
+  if (!manual || wrongMode(app, scenario)) return failure && showDialog({ title, body: h('p', null, failure) });
   const stay = `${failure || 'The scenario has ended.'} In manual mode, you can continue by hand.`;
-  await offerMode(app, false, stay, { title: failure && `“${name}” could not finish`, cancel: 'Stay in manual mode' });
+  await offerMode(app, false, stay, { title, cancel: 'Stay in manual mode' });
 }
 
 /**

@@ -130,7 +130,7 @@ async function runClient(app) {
   }
   const client = fencing.addClient();
   await client.start();
-  if (client.refusal) app.notify(client.refusal, { bad: true });
+  if (client.failure) app.notify(client.failure, { bad: true });
 }
 
 /** @param {App} app */
