@@ -69,6 +69,9 @@ export const isUp = (node) => node.presence === 'up' || node.presence === 'indir
 /** @type {(node: NodeView) => boolean} A node without a report counts, because nothing shows that it is down. */
 export const mayRun = (node) => isUp(node) || node.presence === 'unknown';
 
+/** @type {(cluster: Cluster) => boolean} Reports whether the leader may be a node whose first poll is still in flight. */
+export const isConnecting = ({ leader, nodes }) => !leader && nodes.some((node) => node.presence === 'unknown' && !node.status);
+
 /**
  * Returns the voters that may be able to respond to a node, including the node itself. A request needs both directions of a link.
  * @param {Cluster} cluster

@@ -1,6 +1,6 @@
 // The Fencing view: what clients believe, beside what the committed log says and what the register accepts.
 
-import { clusterAt } from '../../model/cluster.mjs';
+import { clusterAt, isConnecting } from '../../model/cluster.mjs';
 import { minSpan, storyAt, windowOf } from '../../model/fencing.mjs';
 import { host } from '../../model/host.mjs';
 import { isName, nameRule } from '../../model/names.mjs';
@@ -61,7 +61,7 @@ function cards(app, invalidLink) {
   const frame = { from, to, origin, narrow: layout.narrow, width: layout.width - (layout.narrow ? 24 : 32), height };
   const empty = story.actors.length === 0 && story.writes.length === 0 && !isDirected(app);
   const outside = !empty && recording.diaries.length === 0;
-  const hasLeader = (playback ? clusterAt(app.history, story.t) : app.cluster).leader !== null;
+  const hasLeader = (playback ? clusterAt(app.history, story.t) : app.cluster).leader !== null || isConnecting(app.cluster);
   const frozen = story.actors.filter(({ moment }) => moment?.frozen).map(({ holder }) => holder);
   return [
     !app.isTouring && guideBar(app),

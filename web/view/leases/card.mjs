@@ -1,13 +1,13 @@
 // The Leases card of the Cluster view: up to three leases, now or at an earlier time.
 
-import { committedIndex } from '../../model/cluster.mjs';
+import { committedIndex, isConnecting } from '../../model/cluster.mjs';
 import { cardRows, summarize } from '../../model/leasepast.mjs';
 import { number } from '../../model/words.mjs';
 import { button, cardHead, userText } from '../controls.mjs';
 import { fieldsOf } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
 import { acquire, acquireFields, askToAcquire } from './actions.mjs';
-import { clockOf, dash, expiry, holderOf, isConnecting, isUnapplied, noLeaderNote, unappliedNote } from './parts.mjs';
+import { clockOf, dash, expiry, holderOf, isUnapplied, noLeaderNote, unappliedNote } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Cluster } from '../../model/cluster.mjs' */

@@ -13,9 +13,6 @@ import { h } from '../dom.mjs';
 
 export const noLeaderNote = 'No leader is known, and only a leader expires leases. A new leader restarts every TTL, unless the expiry is already in its log.';
 
-/** @type {(cluster: Cluster) => boolean} Reports whether the leader may be a node whose first poll is still in flight. */
-export const isConnecting = ({ leader, nodes }) => !leader && nodes.some((node) => node.presence === 'unknown' && !node.status);
-
 /** @type {(cluster: Cluster, term: number, connecting: boolean) => Clock} Until the nodes have reported, nothing shows that the timers have stopped. */
 export const clockOf = ({ t, leader }, term, connecting) => ({ t, running: connecting || timersRun(leader, term), hasLeader: connecting || isLed(leader, term) });
 

@@ -1,6 +1,6 @@
 // The Leases view: counts that act as filters, the table of all leases, and the details of one.
 
-import { clusterAt, isUp } from '../../model/cluster.mjs';
+import { clusterAt, isConnecting, isUp } from '../../model/cluster.mjs';
 import { listLeases } from '../../model/leaselist.mjs';
 import { maxLeases } from '../../model/leases.mjs';
 import { isValidPrefix, nameRule } from '../../model/names.mjs';
@@ -11,7 +11,7 @@ import { at, crown, drawing, termClass } from '../shapes.mjs';
 import { VirtualTable } from '../table.mjs';
 import { askToAcquire } from './actions.mjs';
 import { leaseDetails } from './details.mjs';
-import { age, clockOf, dash, expiry, holderOf, isConnecting, isUnapplied, noLeaderNote, unappliedNote } from './parts.mjs';
+import { age, clockOf, dash, expiry, holderOf, isUnapplied, noLeaderNote, unappliedNote } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Category, Column, Listing, Query } from '../../model/leaselist.mjs' */
