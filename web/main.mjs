@@ -37,7 +37,7 @@ const [repeatPeriod, repeatDistance] = [500, 24];
 export const app = new App();
 const root = /** @type {HTMLElement} */ (document.getElementById('app'));
 
-/** @type {Partial<Record<ViewName, View>>} */
+/** @type {Record<ViewName, View>} */
 const views = {
   cluster: new ClusterView(app),
   reference: { draw: () => referenceView(app), interval: 500 },
@@ -79,9 +79,9 @@ function draw() {
   app.transcript.follow();
   if (app.toast && app.toast.until < app.now) app.toast = null;
   const view = views[app.route.view];
-  const cards = view?.draw(drawn.frame);
+  const cards = view.draw(drawn.frame);
   render(root, [
-    header(app, view?.shown?.() ?? app.cluster),
+    header(app, view.shown?.() ?? app.cluster),
     notices(app),
     h('main', { key: app.route.view, class: `view-${app.route.view}`, tabindex: -1 }, cards),
     h('div.toasts', { role: 'status' }, app.toast && h('p.row.toast', { class: app.toast.bad && 'bad' },
@@ -109,7 +109,7 @@ function frame() {
   try {
     draw();
   } finally {
-    const due = app.now + (views[app.route.view]?.interval ?? 250);
+    const due = app.now + views[app.route.view].interval;
     if (!isRequested) timer = setTimeout(requestFrame, due - frameLead - performance.now());
   }
 }
@@ -125,7 +125,7 @@ function onKey(event) {
     if (!root.querySelector('.search input')) app.navigate('leases');
     app.focus('.search input');
   } else {
-    views[app.route.view]?.onKey?.(event);
+    views[app.route.view].onKey?.(event);
     app.redraw();
   }
 }

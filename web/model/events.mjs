@@ -50,9 +50,6 @@ export const eventLimits = { renewed: 2000, written: 1000, refused: 1000, leader
 const classOf = ({ kind }) => (kind === 'renewed' || kind === 'written' || kind === 'refused' || kind === 'leader' ? kind : 'other');
 
 export class RecentEvents {
-  /** Changes whenever the events do. */
-  version = 0;
-
   /** @type {Map<keyof typeof eventLimits, Received[]>} */
   #classes = new Map();
 
@@ -68,12 +65,12 @@ export class RecentEvents {
       // Trimming in batches keeps the cost of an event constant.
       this.#classes.set(name, kept.length < 2 * eventLimits[name] ? kept : kept.slice(-eventLimits[name]));
     }
-    this.#changed();
+    this.#merged = null;
   }
 
   clear() {
     this.#classes.clear();
-    this.#changed();
+    this.#merged = null;
   }
 
   /**
@@ -92,10 +89,5 @@ export class RecentEvents {
   about(name) {
     const events = [this.#classes.get('other') ?? [], this.#classes.get('refused') ?? []].flatMap((kept) => kept.filter((event) => event.name === name));
     return events.sort((a, b) => a.seq - b.seq);
-  }
-
-  #changed() {
-    this.version++;
-    this.#merged = null;
   }
 }

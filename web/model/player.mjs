@@ -96,20 +96,11 @@ export class Player {
   }
 
   /**
-   * Shows a snapshot of the history, paused at its end.
-   * @param {History} past
-   * @param {number} end
-   */
-  rewind(past = snapshot(this.history), end = this.end) {
-    Object.assign(this, { past, recording: null, target: null, t: end, end });
-  }
-
-  /**
-   * Pauses at a moment.
+   * Pauses at a moment. If the player is live, it takes a snapshot of the history.
    * @param {number} t
    */
   seek(t) {
-    if (this.live) this.rewind();
+    if (this.live) this.past = snapshot(this.history);
     const [from, to] = this.range;
     this.t = Math.min(to, Math.max(from, t));
     this.target = null;

@@ -22,7 +22,6 @@
  * @property {number} heartbeat_timeout_ms
  * @property {(Address & {reachable: boolean, last_heard_ms: number | null})[] | null} peers
  * @property {number} leases
- * @property {number} waiters
  * @property {number} uptime_ms
  * @property {boolean} lab
  * @property {boolean} control
@@ -30,7 +29,6 @@
  * @property {string} [cluster_command] What the user types to run the cluster command, if it has started the node.
  * @property {Fault[]} [faults] Oldest first.
  * @property {string} [waiting]
- * @property {string} [keys]
  */
 
 /**
@@ -41,7 +39,6 @@
  * @property {number} duration_ms
  * @property {string[]} [peers]
  * @property {'in' | 'out' | 'both'} [direction]
- * @property {number} [delay_ms]
  * @property {number} [index] The highest index that an entry_limit lets the node send.
  */
 
@@ -79,7 +76,6 @@
  * @property {number} [log_index]
  * @property {number} [log_term]
  * @property {number} [entries]
- * @property {number} [leader_commit]
  * @property {number} [compared_term] The term of the receiver's own entry at log_index.
  * @property {boolean} [transfer] It means nothing in manual mode, where every vote request has it.
  * @property {number} [request]
@@ -154,6 +150,6 @@
  * @property {number} index
  */
 
-/** @typedef {{code: string, detail: string, field?: string, highest_token?: number, index?: number}} Problem */
+/** @typedef {{code: string, detail: string, field?: string, index?: number}} Problem */
 
 export {};

@@ -75,14 +75,6 @@ export class LeaseFeed {
   }
 
   /**
-   * Returns the fencing token of a lease, or 0 if it is not held.
-   * @param {string} name
-   */
-  tokenOf(name) {
-    return this.table.tokenOf(name);
-  }
-
-  /**
    * Tells the feed what to read first. A view calls it in every frame.
    * @param {Interest} interest
    */

@@ -48,7 +48,7 @@ export class VirtualTable {
    * @param {Props} props
    * @param {Child} titles The cells of the first row.
    * @param {readonly T[]} items
-   * @param {(item: T, position: number) => {props: Props, cells: Child}} row
+   * @param {(item: T) => {props: Props, cells: Child}} row
    */
   draw(props, titles, items, row) {
     const [first, end] = this.inView(items.length);
@@ -60,7 +60,7 @@ export class VirtualTable {
     return h('div.table', { id: this.id, role: 'table', tabindex: 0, 'aria-rowcount': items.length + 1, onscroll: () => {}, ...props },
       h('div.table-row.titles', { role: 'row', 'aria-rowindex': 1 }, titles),
       h('div', { role: 'none', style }, items.slice(from, end + overscan).map((item, i) => {
-        const { props: rowProps, cells } = row(item, from + i);
+        const { props: rowProps, cells } = row(item);
         return h('div.table-row', { role: 'row', 'aria-rowindex': from + i + 2, ...rowProps }, cells);
       })));
   }

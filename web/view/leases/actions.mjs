@@ -76,7 +76,7 @@ export async function acquire(app, fields, onAcquired) {
   return new Promise((resolve) => {
     let queued = false;
     const onQueued = () => {
-      if (!queued) onAcquired({ name, token: app.leases.tokenOf(name) });
+      if (!queued) onAcquired({ name, token: app.leases.table.tokenOf(name) });
       queued = true;
       resolve();
     };
