@@ -1,23 +1,16 @@
 // Runs the real command line of leasehold, and lists its effects in "Your commands". The requests that a command sends
 // decide how it is listed, so that only the command line interprets the arguments.
 
+import { failure, success } from '../../web/net/api.mjs';
 import { quote } from '../../web/net/commands.mjs';
 import { signalCommand, startCommand } from './connection.mjs';
 import { nodeAt, parseJSON, urlOf } from './curl.mjs';
 
 /** @import { App } from '../../web/app.mjs' */
-/** @import { Result } from '../../web/net/api.mjs' */
 /** @import { Job } from './session.mjs' */
 
 /** The exit codes above this one mean that a signal has ended the command. */
 const exitBySignal = 128;
-
-/** @type {Record<'done' | 'refused' | 'unknown', Result<null>>} The outcomes, in the form that the transcript takes. */
-const outcomes = {
-  done: { ok: true, status: 200, body: null, node: '' },
-  refused: { ok: false, status: 400, body: { code: 'refused', detail: '' } },
-  unknown: { ok: false, status: 0, body: { code: 'no_response', detail: '' } },
-};
 
 /**
  * Refuses a server outside this tab. The command could not reach that server, but would retry until its timeout.
@@ -54,8 +47,8 @@ export async function leasehold({ transcript }, args, { pid, print, printError, 
 
   /** A fault command has an effect if one node has applied it, even if another node has refused it. */
   const outcomeOf = (/** @type {number} */ code) => {
-    if (statuses.has(0) || code > exitBySignal) return outcomes.unknown;
-    return statuses.has(200) ? outcomes.done : outcomes.refused;
+    if (statuses.has(0) || code > exitBySignal) return failure(0, 'no_response', '');
+    return statuses.has(200) ? success : failure(400, 'refused', '');
   };
 
   const exit = startCommand(pid, args, {
@@ -69,7 +62,7 @@ export async function leasehold({ transcript }, args, { pid, print, printError, 
       isListed = true;
       if (isReplayable(path, body)) transcript.addAction(`bin/leasehold ${args.map(quote).join(' ')}`, exit.then(outcomeOf));
       // Even a request that the cluster refuses can add an entry to the log.
-      else transcript.addAction('# Incomplete: the check cannot replay a leasehold command. Send requests with curl.', Promise.resolve(outcomes.done));
+      else transcript.addAction('# Incomplete: the check cannot replay a leasehold command. Send requests with curl.', Promise.resolve(success));
     },
   });
   signal.addEventListener('abort', () => {

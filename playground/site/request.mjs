@@ -1,5 +1,6 @@
 // Sends the request of a curl line to a node in this tab, and prints the response.
 
+import { failure } from '../../web/net/api.mjs';
 import { curl as curlLine } from '../../web/net/commands.mjs';
 import { nodes, send } from './connection.mjs';
 import { indent, nodeAt, parseCurl, parseJSON } from './curl.mjs';
@@ -12,9 +13,6 @@ const mostRedirects = 10;
 
 /** The writes that the check of the Raft puzzles can replay. */
 const replayable = /^\/v1\/(acquire|renew|release|revoke|timeout|compact)(\?[\w=&./%-]*)?$/;
-
-/** @type {Result<unknown>} */
-const noResponse = { ok: false, status: 0, body: { code: 'no_response', detail: '' } };
 
 /**
  * Sends a request, and prints its response.
@@ -41,7 +39,7 @@ async function exchange({ url, follows, showsHeaders, ...options }, { print, sig
     }
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     for (let part; reader && !(part = await reader.read()).done;) print(part.value);
-    return { ok: false, status, body: { code: statusText, detail: '' } };
+    return failure(status, statusText, '');
   }
 }
 
@@ -60,7 +58,7 @@ export async function curl({ api, transcript, tour }, args, job) {
   const indents = !tour?.isOpen; // The tour's terminal is wide and low, and its text shows JSON as curl prints it.
   const outcome = exchange(request, job, indents);
   if (!isRead && !isMalformed && nodes.get(id)?.state !== 'dead') {
-    const result = outcome.catch(() => noResponse);
+    const result = outcome.catch(() => failure(0, 'no_response', ''));
     if (method === 'POST' && replayable.test(path)) await transcript.addCurl(curlLine(api, id, path, { method: body ? undefined : method, body, follows }), result);
     else await transcript.addAction('# Incomplete: a request from the terminal cannot be replayed.', result);
     if (job.signal.aborted) transcript.addGap('a request was stopped, but it would continue in a replay');

@@ -70,7 +70,10 @@ export function leaveLocalhost(address) {
  * @param {string} detail
  * @returns {{ok: false, status: number, body: Problem}}
  */
-const failure = (status, code, detail) => ({ ok: false, status, body: { code, detail } });
+export const failure = (status, code, detail) => ({ ok: false, status, body: { code, detail } });
+
+/** @type {Result<null>} The outcome of an action that has no response of its own. */
+export const success = { ok: true, status: 200, body: null, node: '' };
 
 /** Stands for a redirect, which the web UI never follows. */
 export const redirected = failure(503, 'no_leader', 'The node is not the leader. Try again at the leader.');

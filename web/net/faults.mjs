@@ -1,5 +1,7 @@
 // Cuts and heals the links between nodes, with the fault API of nodes that run with --lab.
 
+import { success } from './api.mjs';
+
 /** @import { FaultSpan } from '../model/history.mjs' */
 /** @import { Fault } from '../model/wire.mjs' */
 /** @import { Api, Result } from './api.mjs' */
@@ -31,7 +33,7 @@ export async function heal(api, faults) {
   const results = await Promise.all(faults.map(({ node, fault }) =>
     api.request(node, `/v1/faults/${encodeURIComponent(fault.id)}`, { method: 'DELETE' })));
   // A fault that is not found has ended already.
-  return results.find((result) => !result.ok && result.status !== 404) ?? { ok: true, status: 200, body: null, node: '' };
+  return results.find((result) => !result.ok && result.status !== 404) ?? success;
 }
 
 /**

@@ -1,6 +1,6 @@
 // Drives nodes that run with --lab-manual, and switches a local cluster into and out of that mode.
 
-import { sleep } from './api.mjs';
+import { failure, sleep, success } from './api.mjs';
 import { advice } from './commands.mjs';
 import { faultDuration } from './faults.mjs';
 
@@ -53,12 +53,10 @@ export async function switchMode(poller, manual) {
   const { api, history } = poller;
   const nodes = () => [...history.nodes.values()].filter(({ id }) => api.canReach(id));
   const isSwitched = (/** @type {NodeHistory} */ { responds, status }) => responds && Boolean(status?.manual) === manual;
-  /** @type {Result<null>} */
-  const done = { ok: true, status: 200, body: null, node: '' };
-  if (nodes().some(isSwitched) && nodes().every((node) => isSwitched(node) || !node.responds)) return done;
+  if (nodes().some(isSwitched) && nodes().every((node) => isSwitched(node) || !node.responds)) return success;
 
   const operator = poller.operatorFor('');
-  if (!operator) return { ok: false, status: 503, body: { code: 'out_of_reach', detail: 'No node that can restart the cluster responds.' } };
+  if (!operator) return failure(503, 'out_of_reach', 'No node that can restart the cluster responds.');
   const action = manual ? 'manual' : 'automatic';
   const late = () => nodes().filter((node) => !isSwitched(node) || node.status?.role === 'starting').map(({ id }) => id);
   poller.restarting = true;
@@ -70,13 +68,13 @@ export async function switchMode(poller, manual) {
       if (waited >= switchTimeout) {
         const remedy = advice(api, 'Run “status” to see why.', 'The logs of those nodes may say why.');
         const detail = `Not every node is in ${action} mode yet; the web UI is missing ${late().join(', ')}. ${remedy}`;
-        return { ok: false, status: 504, body: { code: 'not_switched', detail } };
+        return failure(504, 'not_switched', detail);
       }
       // While all nodes are down, no peer can report that a node is back.
       late().forEach((id) => poller.expect(id));
       await sleep(checkPeriod);
     }
-    return done;
+    return success;
   } finally {
     poller.restarting = false;
   }
