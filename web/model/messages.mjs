@@ -40,6 +40,17 @@ const timeOf = ({ boot, step }) => step.ms + boot.offset;
 const responseOf = ({ step }) => (step.response?.record?.error ? null : step.response);
 
 /**
+ * Returns the trace records of the steps that a function selects from each boot.
+ * @param {History} history
+ * @param {(boot: Boot) => Step[]} stepsOf
+ * @returns {Sighting[]}
+ */
+function sightingsOf(history, stepsOf) {
+  return [...history.nodes.values()].flatMap(({ id: node, boots }) =>
+    boots.flatMap((boot) => stepsOf(boot).flatMap((step) => (step.record ? { node, boot, step, record: step.record } : []))));
+}
+
+/**
  * Returns the messages that were sent in a period, in order. It corrects the offsets of the clocks,
  * so the history must be a snapshot.
  * @param {History} history
@@ -60,16 +71,8 @@ export function alignMessages(history, from, to) {
  * @param {number} term
  */
 export function voteMessages(history, candidate, term) {
-  /** @type {Sighting[]} */
-  const sightings = [];
-  for (const { id: node, boots } of history.nodes.values()) {
-    for (const boot of boots) {
-      for (const step of boot.steps) {
-        const { record } = step;
-        if (record?.rpc === 'request_vote' && record.request_term === term) sightings.push({ node, boot, step, record });
-      }
-    }
-  }
+  const isOfTerm = (/** @type {Step} */ { record }) => record?.rpc === 'request_vote' && record.request_term === term;
+  const sightings = sightingsOf(history, (boot) => boot.steps.filter(isOfTerm));
   return sightings.filter(({ node, record }) => node === candidate && record.type === 'sent').map((sender) => {
     const receiver = sightings.findLast(({ node, record }) => node === sender.record.peer && record.type === 'received' && record.peer === candidate);
     return messageOf({ sender, receiver: receiver ?? null }, Infinity);
@@ -84,21 +87,10 @@ export function voteMessages(history, candidate, term) {
  * @returns {Pair[]}
  */
 function pairRecords(history, from, to) {
-  /** @type {Sighting[]} */
-  const senders = [];
-  /** @type {Map<string, Sighting[]>} */
-  const receivers = new Map();
-  for (const { id: node, boots } of history.nodes.values()) {
-    for (const boot of boots) {
-      for (const step of stepsBetween(boot, from, to)) {
-        const { record } = step;
-        if (record?.type === 'sent') senders.push({ node, boot, step, record });
-        if (record?.type !== 'received') continue;
-        const key = keyOf(record.peer, node, record);
-        receivers.set(key, [...receivers.get(key) ?? [], { node, boot, step, record }]);
-      }
-    }
-  }
+  const sightings = sightingsOf(history, (boot) => stepsBetween(boot, from, to));
+  const senders = sightings.filter(({ record }) => record.type === 'sent');
+  const receipts = sightings.filter(({ record }) => record.type === 'received');
+  const receivers = Map.groupBy(receipts, ({ node, record }) => keyOf(record.peer, node, record));
   const clocks = new Clocks([...new Set([...senders, ...[...receivers.values()].flat()].map(({ boot }) => boot))], from);
   const candidatesOf = (/** @type {Sighting} */ { node, record }) => receivers.get(keyOf(node, record.peer, record)) ?? [];
   // The least ambiguous requests come first: those that have certainly arrived, and have few equals.
