@@ -71,11 +71,7 @@ function sorted(leases, { column, descending }) {
  * @param {string} prefix
  */
 function groupsOf(leases, prefix) {
-  /** @type {Map<string, number>} */
-  const sizes = new Map();
-  for (const { name } of leases) {
-    const group = name.slice(0, name.indexOf('/', prefix.length) + 1);
-    if (group) sizes.set(group, (sizes.get(group) ?? 0) + 1);
-  }
-  return [...sizes].map(([group, size]) => ({ prefix: group, size })).sort((a, b) => b.size - a.size || compare(a.prefix, b.prefix));
+  const groups = Map.groupBy(leases, ({ name }) => name.slice(0, name.indexOf('/', prefix.length) + 1));
+  groups.delete(''); // the names without a further "/"
+  return [...groups].map(([group, members]) => ({ prefix: group, size: members.length })).sort((a, b) => b.size - a.size || compare(a.prefix, b.prefix));
 }

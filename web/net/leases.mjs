@@ -39,9 +39,6 @@ const rereadPeriod = 500;
 // They are read faster while the timers of some leases are unknown.
 const [slowSweep, fastSweep] = [2000, 300];
 
-/** @param {Record<string, string>} params */
-const query = (params) => Object.entries(params).map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('&');
-
 export class LeaseFeed {
   table = new LeaseTable();
   past = new LeasePast();
@@ -212,7 +209,7 @@ export class LeaseFeed {
       const covers = (/** @type {string} */ name) => name.startsWith(prefix) && name > after && (next === '' || name <= next || isDropped(name));
       return { leases, covers, single: false };
     };
-    const page = await this.#read(`/v1/leases?${query({ prefix, after, limit: String(pageSize), consistency: 'stale' })}`, toRead);
+    const page = await this.#read(`/v1/leases?${new URLSearchParams({ prefix, after, limit: String(pageSize), consistency: 'stale' })}`, toRead);
     if (!page || table !== this.table) {
       this.#outdated = true;
       return;
