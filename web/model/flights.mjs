@@ -1,7 +1,7 @@
 // Determines which messages are in flight at a time, and how far they have come.
 
 import { currentBallot } from './ballot.mjs';
-import { isRejection } from './progress.mjs';
+import { isRejection, lastIndexOf } from './progress.mjs';
 import { isHeartbeat, positionOf, showsResponse } from './recording.mjs';
 import { isVote, stepsBetween } from './steps.mjs';
 
@@ -60,7 +60,7 @@ function responseSymbol(request, success) {
     return { glyph: success ? 'granted' : 'refused', label: '', caption };
   }
   if (!success) return { glyph: 'refused', label: '', caption: 'rejected' };
-  return { glyph: 'stored', label: '', caption: request.entries ? `stored ${(request.log_index ?? 0) + request.entries}` : '' };
+  return { glyph: 'stored', label: '', caption: request.entries ? `stored ${lastIndexOf(request)}` : '' };
 }
 
 /**

@@ -59,11 +59,11 @@ export function addEntries(log, entries, commit, t) {
 
 /**
  * Returns the entry at an index at time t, or undefined if it is unknown.
- * @param {Log} log
+ * @param {Log | undefined} log
  * @param {number} index
  * @param {number} t
  */
-export const versionAt = (log, index, t) => log.get(index)?.findLast((version) => version.from <= t);
+export const versionAt = (log, index, t) => log?.get(index)?.findLast((version) => version.from <= t);
 
 /**
  * Returns when a node last stored an entry other than those with which a leader begins its term, up to time t.

@@ -1,7 +1,7 @@
 // Turns the trace of one process into steps. A step is a trace record together with the Raft state
 // that the node had after it, so the state at any time is one binary search away.
 
-import { leadershipAfter, mustReject } from './progress.mjs';
+import { isReplication, leadershipAfter, mustReject } from './progress.mjs';
 
 /** @import { Leadership } from './progress.mjs' */
 /** @import { Status, Trace, TraceRecord } from './wire.mjs' */
@@ -223,8 +223,7 @@ function addGap(boot, from, to) {
 function resetsTimer(state, record) {
   if (state.role === 'leader') return true;
   if (record.type === 'stored') return record.stored === 'vote';
-  const fromLeader = record.rpc === 'heartbeat' || record.rpc === 'append_entries' || record.rpc === 'install_snapshot';
-  return record.type === 'received' && fromLeader && (record.request_term ?? 0) >= state.term;
+  return record.type === 'received' && isReplication(record) && (record.request_term ?? 0) >= state.term;
 }
 
 /**

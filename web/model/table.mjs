@@ -53,7 +53,7 @@ export function cellFinder(histories, cluster, t) {
     if (isReplaced(node, index)) return unknown;
     for (const history of histories) {
       const log = history.nodes.get(node.id)?.log;
-      const version = log && (versionAt(log, index, t) ?? versionAt(log, index, t + clockCorrection));
+      const version = versionAt(log, index, t) ?? versionAt(log, index, t + clockCorrection);
       if (version?.term === 0) return null;
       if (version && version.term <= node.term) return version;
     }

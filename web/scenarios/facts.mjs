@@ -39,8 +39,7 @@ const facts = {
   compacts: ({ snapshot, status }) => snapshot && snapshot.replaced === status?.snapshot_index && `has|have a snapshot up to entry ${snapshot.index}`,
 
   stores(node, [index, term, holder], history) {
-    const log = history.nodes.get(node.id)?.log;
-    const version = log && versionAt(log, Number(index), Infinity);
+    const version = versionAt(history.nodes.get(node.id)?.log, Number(index), Infinity);
     return version?.term === Number(term) && (!holder || version.entry?.holder === holder) &&
       `stores|store entry ${index} of term ${term}${holder ? `, ${holder}’s request` : ''}`;
   },

@@ -197,7 +197,7 @@ export class Stage {
    */
   #hasApplied({ id, status, commit, lastIndex }) {
     const log = this.app.history.nodes.get(id)?.log;
-    return status?.applied_index === lastIndex || (commit === lastIndex && log && versionAt(log, lastIndex, Infinity)?.kind === 'configuration');
+    return status?.applied_index === lastIndex || (commit === lastIndex && versionAt(log, lastIndex, Infinity)?.kind === 'configuration');
   }
 
   /**

@@ -1,6 +1,6 @@
 // The card with the register's value and verdicts.
 
-import { notableWrite } from '../../model/fencing.mjs';
+import { isTroublesome, notableWrite } from '../../model/fencing.mjs';
 import { cardHead, userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
 import { at, circle, cross, drawing, icon, stroke, text, tick } from '../shapes.mjs';
@@ -68,7 +68,7 @@ export function verdictMark({ accepted, stale, token }) {
  */
 function verdict(write, story, watch) {
   const [title, detail] = explain(write, story, watch);
-  return h('div.row.verdict', { class: !write.accepted || write.stale ? 'red' : toneOf(write.actor) },
+  return h('div.row.verdict', { class: isTroublesome(write) ? 'red' : toneOf(write.actor) },
     drawing(40, 40, at(20, 20, verdictMark(write), '', 1.8)),
     h('div', null, h('b', null, title), h('p', null, detail)),
     counter(story));

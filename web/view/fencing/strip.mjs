@@ -64,7 +64,7 @@ function cellOf({ history, cluster }, events, { writes }) {
   const [first] = events;
   const { index } = first;
   const log = history.nodes.get(cluster.leader?.id ?? '')?.log;
-  const version = log && versionAt(log, index, Infinity);
+  const version = versionAt(log, index, Infinity);
   const stored = version?.confirmed ? version : undefined;
   const grant = events.find(({ kind }) => kind === 'granted');
   const write = writes.findLast((other) => other.index === index);
