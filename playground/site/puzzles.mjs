@@ -1,7 +1,7 @@
 // States the Raft puzzles, and saves "Your commands" as the file of a puzzle. Only "make exercise N=5" checks that file.
 
+import { capitalize } from '../../web/model/words.mjs';
 import { storage } from '../../web/net/storage.mjs';
-import { capitalize } from '../../web/view/cluster/figure.mjs';
 import { button } from '../../web/view/controls.mjs';
 import { showDialog } from '../../web/view/dialogs.mjs';
 import { h } from '../../web/view/dom.mjs';

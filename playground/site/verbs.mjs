@@ -2,7 +2,7 @@
 // can perform too, and lists them in "Your commands" with the IDs of the nodes that they have acted on.
 
 import { clip, list } from '../../web/model/words.mjs';
-import { sleep } from '../../web/net/api.mjs';
+import { sleep, success } from '../../web/net/api.mjs';
 import { clusterCommand, limitCommand, nodeCommand } from '../../web/net/commands.mjs';
 import { compact, limit, switchMode, timeOut } from '../../web/net/manual.mjs';
 import { must } from '../../web/scenarios/guide.mjs';
@@ -28,9 +28,6 @@ NODE is n1 to n5, leader or follower.`;
 const [quietTime, settleTime] = [300, 3000];
 const electionTime = 30_000;
 const pollPeriod = 100;
-
-/** @type {Result<null>} */
-const success = { ok: true, status: 200, body: null, node: '' };
 
 const helpAdvice = 'To see what it can run, type: scripts/cluster.sh help';
 const newClusterAdvice = 'To start anew, in either mode, click “New cluster”.';

@@ -20,6 +20,9 @@ export const count = (n, one, many = `${one}s`) => `${number(n)} ${n === 1 ? one
  */
 export const list = (items) => (items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`);
 
+/** @param {string} text */
+export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
 /**
  * Formats a duration with two or three significant digits.
  * @param {number} ms

@@ -1,7 +1,7 @@
 // Draws one node: its role, its term, and the ring that shows its timer or its votes.
 
 import { isUp } from '../../model/cluster.mjs';
-import { clip, count, duration } from '../../model/words.mjs';
+import { capitalize, clip, count, duration } from '../../model/words.mjs';
 import { at, circle, cross, crown, fittedText, path, stroke, text } from '../shapes.mjs';
 
 /** @import { Cluster, NodeView } from '../../model/cluster.mjs' */
@@ -19,9 +19,6 @@ import { at, circle, cross, crown, fittedText, path, stroke, text } from '../sha
  */
 
 /** @typedef {'above' | 'below' | 'right'} Side */
-
-/** @param {string} word */
-export const capitalize = (word) => word[0].toUpperCase() + word.slice(1);
 
 /**
  * @param {NodeView} node

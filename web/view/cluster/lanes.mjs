@@ -1,10 +1,9 @@
 // The parts that the live timeline and the timeline of a replay share.
 
 import { bandsOf } from '../../model/lanes.mjs';
-import { clip } from '../../model/words.mjs';
+import { capitalize, clip } from '../../model/words.mjs';
 import { h } from '../dom.mjs';
 import { at, icons, path, rect, stroke, termClass, text, textWidth } from '../shapes.mjs';
-import { capitalize } from './figure.mjs';
 
 /** @import { History } from '../../model/history.mjs' */
 /** @import { Band } from '../../model/lanes.mjs' */

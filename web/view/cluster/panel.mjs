@@ -2,10 +2,9 @@
 
 import { verdictOf } from '../../model/ballot.mjs';
 import { clusterAt } from '../../model/cluster.mjs';
-import { clip } from '../../model/words.mjs';
+import { capitalize, clip } from '../../model/words.mjs';
 import { h } from '../dom.mjs';
 import { at, comparedMark, fittedText, glyph, matchMark, nextMark, rect, termClass, text, textWidth } from '../shapes.mjs';
-import { capitalize } from './figure.mjs';
 
 /** @import { Ballot } from '../../model/ballot.mjs' */
 /** @import { Cluster, NodeView } from '../../model/cluster.mjs' */

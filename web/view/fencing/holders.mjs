@@ -1,12 +1,9 @@
 // How the Fencing view refers to holders. Alice, Bob and Carol are the web UI's own characters. Any
 // other holder is a name that a user chose, so it is neither capitalized nor given a pronoun.
 
-import { clip } from '../../model/words.mjs';
+import { capitalize, clip } from '../../model/words.mjs';
 
 /** @import { Actor } from '../../model/fencing.mjs' */
-
-/** @param {string} text */
-export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 /**
  * Returns a name that is safe inside a sentence: it is short, and cannot change the direction of the text around it.

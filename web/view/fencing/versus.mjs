@@ -1,11 +1,11 @@
 // The card that puts the belief of one holder beside the truth of the committed log.
 
 import { hasEnded, timeLeft, wasLost } from '../../model/fencing.mjs';
-import { duration } from '../../model/words.mjs';
+import { capitalize, duration } from '../../model/words.mjs';
 import { cardHead, ttlBar, userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
 import { icon } from '../shapes.mjs';
-import { capitalize, nameOf, pronouns, toneOf } from './holders.mjs';
+import { nameOf, pronouns, toneOf } from './holders.mjs';
 
 /** @import { Actor, Grant, Moment, Story } from '../../model/fencing.mjs' */
 /** @import { Watch } from '../../model/watch.mjs' */

@@ -2,13 +2,12 @@
 
 import { readerSlots } from '../../model/leases.mjs';
 import { longestDelay } from '../../model/player.mjs';
-import { count, failureText } from '../../model/words.mjs';
+import { capitalize, count, failureText } from '../../model/words.mjs';
 import { sleep } from '../../net/api.mjs';
 import { curl } from '../../net/commands.mjs';
 import { longestWait, maxWaits } from '../../net/leaseclient.mjs';
 import { manualTTL } from '../../net/manual.mjs';
 import { responseText } from '../../net/transcript.mjs';
-import { capitalize } from '../cluster/figure.mjs';
 import { userText } from '../controls.mjs';
 import { formField, showDialog } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
