@@ -233,16 +233,17 @@ func (w *wanderer) finish() string {
 }
 
 func TestPlayground_RandomClicksDoNotMisleadTheTour(t *testing.T) {
-	for seed := range uint64(4) {
+	// Random clicks complete only a few blocks, so each seed begins at another step.
+	for seed, title := range []string{"Acquire a lease", "Find the token", "Write without a token", "Kill the leader", "Split the network"} {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			w := newWanderer(t, seed)
+			w := newWanderer(t, uint64(seed))
+			w.completeStepsBefore(title)
 			for range 60 {
 				t.Log(w.act())
 				w.checkClaims()
 			}
-			clicked := w.done
 			reason := w.finish()
-			t.Logf("%d blocks were done after the random clicks, and %d at the end. %s", clicked, w.done, reason)
+			t.Logf("%d of %d blocks are done. %s", w.done, len(w.blocks), reason)
 		})
 	}
 }
