@@ -1,5 +1,7 @@
 // Compares the log with what the steps of docs/tour.md expect.
 
+import { highestCommit } from '../../web/model/cluster.mjs';
+
 /** @import { App } from '../../web/app.mjs' */
 /** @import { Received } from '../../web/model/events.mjs' */
 
@@ -12,7 +14,7 @@
  * @property {string[]} [holders] Who may hold the lease, before and after the block, for the text to be true.
  *   The last name is the holder after the block.
  * @property {(facts: Facts) => boolean} [isDone] Recognizes the block's effect, however the student has caused it.
- * @property {(facts: Facts) => string} [obstacle] Names any other fact that makes the block's result impossible.
+ * @property {((facts: Facts) => string)[]} [obstacles] Each names a further fact that makes the block's result impossible.
  * @property {boolean} [isSplit] Whether the block runs during a partition.
  * @property {(facts: Facts) => string} [explain] Adds to the answer of the step's question.
  */
@@ -52,14 +54,26 @@ function aliceWroteFirst(facts) {
 }
 
 /** @type {(facts: Facts) => string} */
+function wrongToken(facts) {
+  const alice = Number(facts.variables.get('ALICE'));
+  return alice >= Number(tokenOf(facts, nightly, 'bob')) ? `This step needs alice’s old token, but ALICE is ${alice}, which is not lower than bob’s token.` : '';
+}
+
+/** @type {(facts: Facts) => string} */
 function spoiledWrite(facts) {
-  const [write, alice] = [firstReport(facts), Number(facts.variables.get('ALICE'))];
-  if (alice >= Number(tokenOf(facts, nightly, 'bob'))) return `This step needs alice’s old token, but ALICE is ${alice}, which is not lower than bob’s token.`;
+  const write = firstReport(facts);
   return write && !aliceWroteFirst(facts) ? `This step needs a new register, but report was written with token ${write.token} in log entry ${write.index}.` : '';
 }
 
 /** @type {(facts: Facts) => string} */
 const missingPartition = ({ app }) => (app.current().groups.length > 1 ? '' : 'This step needs a partition, but no node is cut off from the others.');
+
+/** @type {(facts: Facts) => string} */
+function grantAtN1(facts) {
+  const token = Number(tokenOf(facts, weekly, 'bob'));
+  const isKnown = highestCommit(facts.app.history.nodes.get('n1'), Infinity) >= token;
+  return isKnown ? `This step needs n1 to miss the grant of ${weekly}, but n1 has committed it in log entry ${token}.` : '';
+}
 
 /** @type {(facts: Facts) => string} */
 function explainBobsToken({ log, variables }) {
@@ -84,14 +98,14 @@ export const expectations = {
   'Find the token': [{ ...aliceHolds, isDone: hasToken('ALICE', 'alice') }],
   'Let the lease expire': [{ lease: nightly, holders: [nobody, 'alice', 'bob'], isDone: hasToken('BOB', 'bob'), explain: explainBobsToken }],
   'Write without a token': [bobHolds],
-  'Write with a token': [{ ...bobHolds, isDone: aliceWroteFirst, obstacle: spoiledWrite }],
-  'Reject a stale write': [{ ...bobHolds, obstacle: spoiledWrite }],
+  'Write with a token': [{ ...bobHolds, isDone: aliceWroteFirst, obstacles: [wrongToken, spoiledWrite] }],
+  'Reject a stale write': [{ ...bobHolds, obstacles: [wrongToken] }],
   'Kill the leader': [bobHolds],
   'Lose the quorum': [bobHolds, bobHolds],
   'Split the network': [
     {},
-    { lease: weekly, holders: [nobody, 'bob'], isDone: holds(weekly, 'bob'), isSplit: true },
-    { lease: weekly, holders: ['bob'], obstacle: missingPartition, isSplit: true },
+    { lease: weekly, holders: [nobody, 'bob'], isDone: holds(weekly, 'bob'), obstacles: [grantAtN1], isSplit: true },
+    { lease: weekly, holders: ['bob'], obstacles: [missingPartition, grantAtN1], isSplit: true },
   ],
 };
 
@@ -100,7 +114,7 @@ export const expectations = {
  * @param {Expectation} expectation
  * @param {Facts} facts
  */
-export const contradiction = (expectation, facts) => wrongHolder(expectation, facts) || (expectation.obstacle?.(facts) ?? '');
+export const contradiction = (expectation, facts) => wrongHolder(expectation, facts) || (expectation.obstacles?.map((obstacle) => obstacle(facts)).find(Boolean) ?? '');
 
 /** @type {(expectation: Expectation, facts: Facts) => string} */
 function wrongHolder({ lease = '', holders = [] }, facts) {
@@ -113,18 +127,20 @@ function wrongHolder({ lease = '', holders = [] }, facts) {
 }
 
 /**
- * Names a fault that the commands of a block do not end by themselves, and the command that does. It returns '' if there is none.
+ * Names a state that can fail a block and that its commands do not repair, and says how to repair it. It returns '' if there is none.
  * @param {Expectation} expectation
  * @param {string} commands
  * @param {Facts} facts
  */
-export function remedy({ isSplit }, commands, { app }) {
+export function remedy({ lease = '', isSplit }, commands, { app }) {
   const { nodes, faults } = app.current();
-  const remedies = [
-    ...nodes.filter(({ presence }) => presence === 'paused').map(({ id }) => [`${id} is paused`, `resume ${id}`]),
-    ...nodes.filter(({ presence }) => presence === 'down').map(({ id }) => [`${id} is down`, 'start']),
-    ...isSplit ? [] : faults.map(({ node }) => [`${node} has an injected fault`, 'heal']),
-  ];
-  const [fact, verb] = remedies.find(([, command]) => !commands.includes(`cluster.sh ${command}`)) ?? [];
-  return fact ? `Because ${fact}, type “scripts/cluster.sh ${verb}”, and run them again.` : '';
+  const { holder, token, ttl } = app.leases.table.find(lease) ?? {};
+  const paused = nodes.find(({ presence }) => presence === 'paused');
+  const down = nodes.find(({ presence }) => presence === 'down');
+  const advise = (/** @type {string} */ fact, /** @type {string} */ command) => `Because ${fact}, type “${command}”, and try again.`;
+  if (paused) return advise(`${paused.id} is paused`, `scripts/cluster.sh resume ${paused.id}`);
+  if (down && !commands.includes('cluster.sh start')) return advise(`${down.id} is down`, 'scripts/cluster.sh start');
+  if (faults.length > 0 && !isSplit && !commands.includes('heal')) return advise(`${faults[0].node} has an injected fault`, 'scripts/cluster.sh heal');
+  if (!holder || ttl === hour || commands.includes('renew')) return '';
+  return advise(`the TTL of ${lease} is not one hour`, `bin/leasehold renew --holder ${holder} --token ${token} --ttl 1h ${lease}`);
 }

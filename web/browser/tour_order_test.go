@@ -196,7 +196,7 @@ func (w *wanderer) act() string {
 }
 
 var (
-	tourRemedy   = regexp.MustCompile(`type “(.*?)”, and run them again`)
+	tourRemedy   = regexp.MustCompile(`type “(.*?)”, and try again`)
 	mustStartNew = regexp.MustCompile(`^This step needs .*, but .*\. To see its result, click “Start over”\.$`)
 )
 

@@ -180,11 +180,27 @@ func TestPlayground_TourNamesTheFaultThatFailsABlock(t *testing.T) {
 	p := openTour(t, "Acquire a lease")
 	p.enter("scripts/cluster.sh partition n1,n2; scripts/cluster.sh kill n2")
 	p.clickIn("#tour", "Run")
-	p.waitForText("#tour .warning", "did not give the result that the tour expects. Because n2 is down, type “scripts/cluster.sh start”, and run them again.")
+	p.waitForText("#tour .warning", "did not give the result that the tour expects. Because n2 is down, type “scripts/cluster.sh start”, and try again.")
 	p.enter("scripts/cluster.sh start")
 	p.waitForText("#tour .warning", "type “scripts/cluster.sh heal”")
 	p.enter("scripts/cluster.sh heal")
 	p.waitForText("#tour .warning", "Run them again")
+}
+
+func TestPlayground_TourSaysHowToRepairAShorterTTL(t *testing.T) {
+	p := openTour(t, "Acquire a lease")
+	p.enter("leasehold acquire --holder alice --ttl 30m jobs/nightly")
+	p.clickIn("#tour", "Run")
+	p.waitForText("#tour .warning", "Because the TTL of jobs/nightly is not one hour")
+	p.enter(tourRemedy.FindStringSubmatch(p.texts("#tour .warning")[0])[1])
+	p.waitForText(".commands", "Done")
+}
+
+func TestPlayground_TourAcceptsAStaleWriteAfterASecondGrant(t *testing.T) {
+	p := openTourAt(t, "Reject a stale write")
+	p.enter(`leasehold release --holder bob --token $BOB jobs/nightly; leasehold acquire --holder bob --ttl 1h jobs/nightly
+		BOB=$(leasehold get jobs/nightly | awk '$1 == "token" { print $2 }')`)
+	p.runBlock()
 }
 
 func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
@@ -396,6 +412,8 @@ func TestPlayground_TourNamesAMissingPartition(t *testing.T) {
 	p := openTourAt(t, "Split the network")
 	p.runBlock()
 	p.runBlock()
+	p.enter("partition n4,n5")
+	p.waitForText("#tour .warning", "This step needs n1 to miss the grant of jobs/weekly, but n1 has committed it in log entry")
 	p.enter("heal")
 	p.waitForText("#tour .warning", "This step needs a partition, but no node is cut off from the others. To see its result, click “Start over”.")
 }
