@@ -352,11 +352,13 @@ function followFaults(history, { id: node, faults = [], uptime_ms: uptime }, pre
     if (span) Object.assign(span, { to, listedAt: at });
     else begun.push({ node, fault, from: to - fault.duration_ms, to, listedAt: at });
   }
+  const pause = history.nodes.get(node)?.outages.findLast(({ state }) => state === 'paused');
+  const resumedAt = pause && !restarted ? Math.min(pause.to, at) : -Infinity; // a paused node cannot end a fault
   for (const span of active) {
     const endedEarly = restarted || (span.to > at && !faults.some(({ id }) => id === span.fault.id));
     if (!endedEarly) continue;
     const successor = restarted ? undefined : begun.find(({ fault }) => fault.fault === span.fault.fault);
-    const end = Math.max(previousAt, span.from + 1, successor?.from ?? -Infinity);
+    const end = Math.max(previousAt, resumedAt, span.from + 1, successor?.from ?? -Infinity);
     Object.assign(span, { to: Math.min(span.to, end), endedBy: successor ? undefined : at });
   }
   if (begun.length > 0) history.faults = [...history.faults, ...begun].slice(-maxSpans);

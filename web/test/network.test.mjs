@@ -208,7 +208,7 @@ test('no heal is assumed between two distant polls', () => {
 
 test('the changes during a pause keep their rows', () => {
   const rows = rowsAfter(partition, (lab) => lab.pause('n1'), (lab) => lab.partition(['n1']), partition, (lab) => lab.heal(), (lab) => lab.resume('n1'));
-  assert.deepEqual(rows, [partitioned, isolated, partitioned, 'Healed']);
+  assert.deepEqual(rows, [partitioned, isolated, partitioned, '3 links are cut: n1–n3, n1–n4 and n1–n5.', 'Healed']);
 });
 
 test('a cut of the clients is a fault, and its end is not a heal', () => {
