@@ -50,8 +50,8 @@ export class Invocation {
     if (['help', '-h'].includes(verb) || [verb, ...args].includes('--help')) return this.#say(clusterUsage);
     const words = args.flatMap((arg) => arg.split(',')).filter(Boolean);
     const isMode = verb === 'restart' && /^--(no-)?manual$/.test(words.join(' '));
-    const flag = !isMode && words.find((word) => word.startsWith('-'));
-    if (flag) throw new Error(`The playground cannot run “${clip(verb, 40)}” with the flag ${clip(flag, 40)}. ${verb === 'start' ? newClusterAdvice : helpAdvice}`);
+    const flags = !isMode && list(words.filter((word) => word.startsWith('-')));
+    if (flags) throw new Error(`The playground cannot run “${clip(verb, 40)}” with ${clip(flags, 40)}. ${verb === 'start' ? newClusterAdvice : helpAdvice}`);
     const hasSize = verb === 'start' && words.some((word) => /^\d+$/.test(word));
     if (verb === 'wipe' || hasSize) throw new Error(`The playground always has five nodes. ${newClusterAdvice}`);
     if (verb === 'partition' && args.filter((arg) => /\w,\w/.test(arg)).length > 1) throw new Error('“partition” takes only one side. The other nodes form the second side.');

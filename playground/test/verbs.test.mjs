@@ -11,9 +11,10 @@ const cluster = (line) => new Invocation({}, { manual: true }, {}).cluster(line.
 for (const [line, flag] of [
   ['status --json', '--json'], ['heal --all', '--all'], ['isolate n1 --for 5s', '--for'], ['start --slow', '--slow'], ['kill -9 n1', '-9'],
   ['start 5 --manual', '--manual'], ['restart n1 --manual', '--manual'], ['restart --no-slow', '--no-slow'], ['wipe -f', '-f'],
+  ['restart --manual --slow', '--manual and --slow'],
 ]) {
   test(`the refusal of “${line}” names the flag`, () =>
-    assert.rejects(cluster(line), { message: new RegExp(`^The playground cannot run “${line.split(' ')[0]}” with the flag ${flag}\\. `) }));
+    assert.rejects(cluster(line), { message: new RegExp(`^The playground cannot run “${line.split(' ')[0]}” with ${flag}\\. `) }));
 }
 
 test('the flag that switches the mode is accepted', () => assert.rejects(cluster('restart --manual'), /already in manual mode/));
