@@ -63,8 +63,9 @@ func TestCrashScenario_NeedsAutomaticModeUntilItHasRecordedTheElection(t *testin
 	c.run("restart --manual")
 	s.waitForFailure("The scenario needs automatic mode, but n")
 
-	s.waitForText("header .mode", "Manual")
-	s.waitForStatus("3 of 3 nodes up")
+	// The header also counts a node that only its peers have seen, which is not enough for the scenario.
+	s.exposeApp()
+	s.waitFor("webUI.cluster.groups.length === 1 && webUI.cluster.nodes.every(({ presence, manual }) => presence === 'up' && manual)")
 	s.startScenario("Crash the leader")
 	s.submitDialog("Switch to automatic mode", nil)
 	s.reachStep(1)

@@ -6,10 +6,16 @@ import (
 	"testing"
 )
 
+// exposeApp lets later expressions read the state of the web UI from the variable webUI.
+func (p *page) exposeApp() {
+	p.t.Helper()
+	eval[bool](p, "import(document.querySelector('script[type=module]').src).then(({ app }) => Boolean(window.webUI = app))")
+}
+
 // waitForCuts waits until the web UI knows exactly the given cuts, each in the form "n1:n3,n4".
 func (p *page) waitForCuts(cuts ...string) {
 	p.t.Helper()
-	eval[bool](p, "import(document.querySelector('script[type=module]').src).then(({ app }) => Boolean(window.webUI = app))")
+	p.exposeApp()
 	p.waitFor("webUI.cluster.faults.map(({ node, fault }) => `${node}:${fault.peers}`).sort().join(' ') === %s", strings.Join(cuts, " "))
 }
 

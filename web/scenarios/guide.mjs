@@ -203,8 +203,12 @@ export class Run {
  */
 async function causeOf(app, run, error) {
   const failedAt = performance.now();
-  const haveReported = () => [...app.history.nodes.values()].filter(({ statusAt }) => statusAt >= failedAt).length >= app.current().majority;
-  if (run.scenario.manual !== undefined) await run.until('the nodes to report', haveReported).catch(() => {}); // without reports, the error stands
+  const haveReported = () => {
+    const { nodes, majority } = app.current();
+    const expected = nodes.filter(({ presence }) => presence !== 'down' && presence !== 'paused');
+    return [...app.history.nodes.values()].filter(({ statusAt }) => statusAt >= failedAt).length >= Math.min(majority, expected.length);
+  };
+  if (run.scenario.manual !== undefined) await run.until('the nodes to report', haveReported, 10_000).catch(() => {}); // without reports, the error stands
   return run.loss() || error.message;
 }
 
