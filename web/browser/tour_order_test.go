@@ -143,7 +143,7 @@ func (w *wanderer) settle() bool {
 	return eval[bool](w.page, `new Promise((resolve) => {
 		const isIdle = () => !app.tour.terminal.session.isBusy && !document.querySelector('#tour article').textContent.includes('Running…');
 		const poll = setInterval(() => isIdle() && (clearInterval(poll), resolve(true)), 50);
-		setTimeout(resolve, 30000, false);
+		setTimeout(() => resolve(false), 30000);
 	})`)
 }
 
