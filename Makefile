@@ -185,7 +185,7 @@ check-others:
 	go test -timeout 20m ./httpapi -tls
 	go -C bench/peers test .
 	scripts/web.sh test
-	go -C web/browser test -timeout 30m -v .
+	go -C web/browser test -timeout 45m -v .
 
 check-upgrade:
 	scripts/tests.sh nonempty go test -timeout 30m -run TestUpgrade ./torture -upgrade

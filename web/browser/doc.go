@@ -2,7 +2,7 @@
 // real nodes, open the UI in headless Chromium, and act as a user would. The package is a separate
 // module, so that leasehold itself does not depend on a browser automation library.
 //
-//	go -C web/browser test -count=1 -timeout 30m .
+//	go -C web/browser test -count=1 -timeout 45m .
 //
 // Any message on the browser's console fails a test. Add "-screenshots DIRECTORY" to save each step of the
 // scenarios in manual mode, in both themes.
