@@ -43,14 +43,11 @@ func TestScriptedScenario_EndsWhenItLosesManualMode(t *testing.T) {
 	other.waitFor("!document.querySelector('dialog')")
 	other.navigate("about:blank")
 
-	// The student chooses while the nodes are down, so the scenario's requests fail before a node reports the mode.
+	// The scenario also ends at its first question, before it has run any command.
 	s.startScenario("Split the network")
 	s.submitDialog("Switch to manual mode", nil)
 	s.begin()
-	c.run("stop")
-	s.waitForStatus("No node responds")
-	s.clickIn(".options", "The outcome is unknown")
-	c.run("start --no-manual")
+	c.run("restart --no-manual")
 	s.waitForFailure(reason)
 }
 

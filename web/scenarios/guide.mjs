@@ -196,23 +196,6 @@ export class Run {
 }
 
 /**
- * Says why a run has failed. A switch of the mode first stops all nodes, so requests fail before any node reports the new mode.
- * @param {App} app
- * @param {Run} run
- * @param {ScenarioError} error
- */
-async function causeOf(app, run, error) {
-  const failedAt = performance.now();
-  const haveReported = () => {
-    const { nodes, majority } = app.current();
-    const expected = nodes.filter(({ presence }) => presence !== 'down' && presence !== 'paused');
-    return [...app.history.nodes.values()].filter(({ statusAt }) => statusAt >= failedAt).length >= Math.min(majority, expected.length);
-  };
-  if (run.scenario.manual !== undefined) await run.until('the nodes to report', haveReported, 10_000).catch(() => {}); // without reports, the error stands
-  return run.loss() || error.message;
-}
-
-/**
  * Plays a scenario to its end, unless another one is running. It returns why the scenario has failed, or ''.
  * @param {App} app
  * @param {Scenario} scenario
@@ -228,7 +211,7 @@ export async function startScenario(app, scenario) {
   try {
     await scenario.play(app, run);
   } catch (error) {
-    if (error instanceof ScenarioError) return await causeOf(app, run, error);
+    if (error instanceof ScenarioError) return run.loss() || error.message; // a request may have failed because of the loss
     if (!run.signal.aborted) throw error;
   } finally {
     await run.cleanUp();

@@ -32,25 +32,15 @@ for (const [state, play] of [
   });
 }
 
-for (const [name, manual, expected] of [['the switch that has caused it', false, lostMode], ['itself if the mode has stayed', true, /^n2 did not respond/]]) {
+for (const [name, manual, expected] of [['the switch that has caused it', false, lostMode], ['itself if the mode has stayed', true, /^n2 has refused/]]) {
   test(`a failed request is reported as ${name}`, async () => {
-    const { report, failure } = start(() => Promise.reject(new ScenarioError('n2 did not respond.')));
-    await sleep(0);
-    report(true, ['n1']); // A leader is the last node to stop.
-    await sleep(200);
+    const response = Promise.withResolvers();
+    const { report, failure } = start(() => response.promise);
     report(manual);
+    response.reject(new ScenarioError('n2 has refused the request.'));
     assert.match(await failure, expected);
   });
 }
-
-test('a failure does not wait for reports from nodes that have crashed', { timeout: 5000 }, async () => {
-  const { app, report, failure } = start(() => Promise.reject(new ScenarioError('n2 did not respond.')));
-  for (const id of ['n2', 'n3']) record(app.history, { type: 'process', id, state: 'dead', commanded: true, sentAt: 150, at: 160 });
-  app.current = () => clusterAt(app.history, 200);
-  await sleep(0);
-  report(true, ['n1']);
-  assert.match(await failure, /^n2 did not respond/);
-});
 
 test('a trailing picture and the old status of a silent node do not end a scenario', async () => {
   const { app, report, failure } = start((run) => run.show(1, 'title', 'text'));
