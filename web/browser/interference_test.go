@@ -51,6 +51,20 @@ func TestScriptedScenario_EndsWhenItLosesManualMode(t *testing.T) {
 	s.waitForFailure(reason)
 }
 
+// While a switch restarts the nodes, nothing shows which mode they will have.
+func TestScriptedScenario_AdvisesNoSwitchWhileNoNodeResponds(t *testing.T) {
+	c := newScriptCluster(t, 3, steady...)
+	c.run("start 3 --manual")
+	s := newStudent(t, c, c.nodes[0].url)
+	s.startScenario("Split the network")
+	s.begin()
+	c.run("stop")
+	s.waitForStatus("No node responds")
+	s.clickIn(".options", "The outcome is unknown")
+	s.waitForText("dialog", "did not respond")
+	s.waitForNoText("dialog", "manual")
+}
+
 func TestCrashScenario_NeedsAutomaticModeUntilItHasRecordedTheElection(t *testing.T) {
 	c := startScriptCluster(t, 3, steady...)
 	s := newStudent(t, c, c.nodes[0].url)

@@ -1,5 +1,6 @@
 // The bar at the top of a view: the choice of scenarios, the welcome, or the current step.
 
+import { isUp } from '../model/cluster.mjs';
 import { host } from '../model/host.mjs';
 import { startScenario, wrongMode } from '../scenarios/guide.mjs';
 import { cases, scenarios } from '../scenarios/index.mjs';
@@ -40,8 +41,8 @@ export async function offerScenario(app, scenario) {
   app.focus('.guide .main');
   const failure = await startScenario(app, scenario);
   const title = failure && `“${name}” could not finish`;
-  // A toast would expire while the user is in another tab.
-  if (!manual || wrongMode(app, scenario)) return failure && showDialog({ title, body: h('p', null, failure) });
+  const isStillManual = manual && !wrongMode(app, scenario) && app.current().nodes.some(isUp);
+  if (!isStillManual) return failure && showDialog({ title, body: h('p', null, failure) }); // a toast would expire unseen in a background tab
   const stay = `${failure || 'The scenario has ended.'} In manual mode, you can continue by hand.`;
   await offerMode(app, false, stay, { title, cancel: 'Stay in manual mode' });
 }
