@@ -3,9 +3,9 @@ package client
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"fmt"
-	"math"
 	"net/http"
 	"runtime"
 	"slices"
@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
-	"leasehold/internal/strictjson"
 )
 
 // Concurrent calls to one server are sent together in one HTTP request, a batch, which makes each
@@ -357,116 +356,18 @@ func (res response) forCall(r request, one batchResult) response {
 // [response.classify].
 type batchResult struct {
 	wire.BatchResult
-	Problem json.RawMessage `json:"problem"`
+	Problem jsontext.Value `json:"problem"`
 }
 
 // decodeResults returns the results in the response to a batch, or nil if body is not such a
-// response.
-//
-// All callers of the batch wait for this function, so it reads the usual response without
-// reflection, which lets many goroutines renew about a third faster (scripts/peers.sh). Any other
-// response is left to encoding/json, because a newer server may send fields that this client does not
-// know.
+// response. It ignores unknown fields, which a newer server may send.
 func decodeResults(body []byte, calls int) []batchResult {
-	if results, err := readResults(body, calls); err == nil {
-		return results
-	}
-	return unmarshalResults(body)
-}
-
-func unmarshalResults(body []byte) []batchResult {
 	var batch struct {
 		Results []batchResult `json:"results"`
 	}
+	batch.Results = make([]batchResult, 0, calls)
 	if json.Unmarshal(body, &batch) != nil {
 		return nil
 	}
 	return batch.Results
-}
-
-var (
-	batchFields   = strictjson.Fields{Names: []string{"results"}, Required: 1}
-	resultFields  = strictjson.Fields{Names: []string{"acquire", "renew", "release"}}
-	releaseFields = strictjson.Fields{Names: []string{"name", "token", "index", "already"}}
-	grantFields   = strictjson.Fields{Names: []string{
-		"name", "holder", "token", "ttl_ms", "remaining_ms", "value", "request_id", "replayed", "cluster_id", "term", "index", "slot", "generation",
-	}}
-	anyNumber = strictjson.Bounds{Max: math.MaxUint64}
-)
-
-// readResults reads the response to a batch in which every call has succeeded.
-func readResults(body []byte, calls int) ([]batchResult, error) {
-	results := make([]batchResult, 0, calls)
-	err := strictjson.ReadObject(body, batchFields, func(r *strictjson.Reader, _ string) error {
-		member := func(call string) (err error) {
-			switch one := &results[len(results)-1]; call {
-			case "acquire":
-				one.Acquire, err = readGrant(r)
-			case "renew":
-				one.Renew, err = readGrant(r)
-			case "release":
-				one.Release, err = readRelease(r)
-			}
-			return err
-		}
-		return r.Objects(calls, resultFields, func() func(string) error {
-			results = append(results, batchResult{})
-			return member
-		})
-	})
-	return results, err
-}
-
-func readGrant(r *strictjson.Reader) (*wire.Grant, error) {
-	g := new(wire.Grant)
-	return g, r.Object(grantFields, func(name string) (err error) {
-		switch name {
-		case "name":
-			g.Name, err = r.String()
-		case "holder":
-			g.Holder, err = r.String()
-		case "token":
-			g.Token, err = r.Uint(anyNumber)
-		case "ttl_ms":
-			g.TTLMillis, err = r.Int(0, math.MaxInt64)
-		case "remaining_ms":
-			g.RemainingMillis, err = r.Int(0, math.MaxInt64)
-		case "value":
-			g.Value, err = r.String()
-		case "request_id":
-			g.RequestID, err = r.String()
-		case "replayed":
-			g.Replayed, err = r.Bool()
-		case "cluster_id":
-			g.ClusterID, err = r.String()
-		case "term":
-			g.Term, err = r.Uint(anyNumber)
-		case "index":
-			g.Index, err = r.Uint(anyNumber)
-		case "slot":
-			var slot int64
-			slot, err = r.Int(1, Shared)
-			g.Slot = int(slot)
-		case "generation":
-			g.Generation, err = r.Uint(anyNumber)
-		}
-		return err
-	})
-}
-
-func readRelease(r *strictjson.Reader) (*wire.Release, error) {
-	e := new(wire.Release)
-	return e, r.Object(releaseFields, func(name string) (err error) {
-		switch name {
-		case "name":
-			e.Name, err = r.String()
-		case "token":
-			e.Token, err = r.Uint(anyNumber)
-		case "index":
-			e.Index, err = r.Uint(anyNumber)
-		case "already":
-			e.Already, err = r.Bool()
-		}
-		return err
-	})
 }
