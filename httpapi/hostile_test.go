@@ -29,7 +29,7 @@ var invalidRequests = []struct {
 	{"cut off before a value", "POST", "/v1/acquire", `{"name":`, 400, "invalid_argument", "name", "JSON"},
 	{"trailing comma", "POST", "/v1/acquire", `{"name":"a","holder":"h","ttl_ms":1000,}`, 400, "invalid_argument", "body", "JSON"},
 	{"no comma", "POST", "/v1/acquire", `{"name":"a" "holder":"h"}`, 400, "invalid_argument", "body", "JSON"},
-	{"no colon", "POST", "/v1/acquire", `{"name" "a"}`, 400, "invalid_argument", "body", "JSON"},
+	{"no colon", "POST", "/v1/acquire", `{"name" "a"}`, 400, "invalid_argument", "name", "a colon is missing"},
 	{"no quotes", "POST", "/v1/acquire", `{name:"a"}`, 400, "invalid_argument", "body", "JSON"},
 	{"a comment", "POST", "/v1/acquire", `{/**/"name":"a"}`, 400, "invalid_argument", "body", "JSON"},
 	{"two documents", "POST", "/v1/acquire", acquireBody + acquireBody, 400, "invalid_argument", "body", "extra data after"},

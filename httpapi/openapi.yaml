@@ -206,7 +206,8 @@ paths:
       description: >-
         A batch contains acquires, renewals and releases, which may have different holders. An acquire in a batch
         cannot wait. The calls are applied in order.
-        Each call has its own log entry and its own result, and a refused call does not affect the other calls. A
+        Each call has its own log entry and its own result, and a refused call does not affect the other calls.
+        However, if the body is not valid JSON, even inside one call, the response is 400 and no call is applied. A
         batch is safe to retry if every acquire has a `request_id`. An acquire gets 504 while an earlier attempt of it is
         in the queue, and must then be retried outside a batch.
       parameters:

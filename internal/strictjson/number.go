@@ -1,8 +1,9 @@
 package strictjson
 
 import (
+	"bytes"
 	"cmp"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"strconv"
 	"strings"
@@ -28,14 +29,17 @@ func (r *Reader) Int(lowest, highest int64) (int64, error) {
 }
 
 func number[N int64 | uint64](r *Reader, want func() string, parse func(string) (N, bool)) (N, error) {
-	start := r.pos
-	for r.pos < len(r.data) && isNumberByte(r.data[r.pos]) {
-		r.pos++
+	if word := r.peekNumber(); len(word) > 0 && !word.IsValid() {
+		return 0, r.Refuse("is not valid JSON: %s is not a number", utf8text.Clip(string(word)))
 	}
-	text := string(r.data[start:r.pos])
-	if text == "" {
+	if r.decoder.PeekKind() != jsontext.KindNumber {
 		return 0, r.wrongType(want())
 	}
+	value, err := r.decoder.ReadValue()
+	if err != nil {
+		return 0, r.syntax(err)
+	}
+	text := string(value)
 	digits := text
 	if strings.HasSuffix(r.field, "_ms") {
 		digits = plainDigits(text)
@@ -45,16 +49,22 @@ func number[N int64 | uint64](r *Reader, want func() string, parse func(string) 
 	switch {
 	case ok:
 		return n, nil
-	case !json.Valid([]byte(text)):
-		return 0, r.invalid("%s is not a number", utf8text.Clip(text))
 	case isLogIndex && isFloat(text):
 		return 0, r.Refuse("must be %s in plain digits, not %s; a floating-point number may have been rounded, so keep the value in an integer type", want(), utf8text.Clip(text))
 	}
 	return 0, r.Refuse("must be %s, not %s", want(), utf8text.Clip(text))
 }
 
+// peekNumber returns the part of a field's value that looks like a number. The decoder would accept
+// the 0 of 0500, and then report a missing comma.
+func (r *Reader) peekNumber() jsontext.Value {
+	value := bytes.TrimLeft(r.decoder.UnreadBuffer(), ":"+space)
+	rest := bytes.TrimLeft(value, "0123456789+-.eE")
+	return value[:len(value)-len(rest)]
+}
+
 // plainDigits rewrites a whole number in floating-point notation, such as 60000.0 or 6e4, and returns
-// any other text unchanged. It moves the decimal point in the text, so it never rounds.
+// any other JSON number unchanged. It moves the decimal point in the text, so it never rounds.
 func plainDigits(text string) string {
 	if !isFloat(text) {
 		return text
@@ -77,4 +87,4 @@ func plainDigits(text string) string {
 	return strconv.FormatInt(n, 10)
 }
 
-func isFloat(text string) bool { return strings.ContainsAny(text, ".eE") && json.Valid([]byte(text)) }
+func isFloat(number string) bool { return strings.ContainsAny(number, ".eE") }

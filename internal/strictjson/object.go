@@ -1,9 +1,13 @@
 package strictjson
 
 import (
+	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"leasehold/internal/utf8text"
 )
@@ -36,26 +40,58 @@ func (f Fields) String() string {
 // ReadObject decodes the object in data. For each field it calls member, which must read the value
 // with one of the methods of r. ReadObject returns the first error from member, or a *[FieldError].
 func ReadObject(data []byte, known Fields, member func(r *Reader, name string) error) error {
-	r := &Reader{data: data, field: "body"}
-	if r.skipSpace(); r.pos == len(data) {
+	r := readers.Get().(*Reader)
+	defer readers.Put(r)
+	r.field = "body"
+	r.input = *bytes.NewBuffer(data) // the decoder reads a Buffer without copying it
+	r.decoder.Reset(&r.input, checkedByReader)
+	if len(bytes.Trim(data, space)) == 0 {
 		return r.Refuse("is empty; send one JSON object with the fields %s", known)
 	}
-	if !r.consume('{') {
+	if r.decoder.PeekKind() != jsontext.KindBeginObject {
 		return r.Refuse("must be one JSON object with the fields %s", known)
 	}
-	if err := r.members(known, func(name string) error { return member(r, name) }); err != nil {
+	if err := r.object(known, func(name string) error { return member(r, name) }); err != nil {
 		return err
 	}
-	if r.skipSpace(); r.pos != len(data) {
-		return r.Refuse("has extra data after the JSON object, at byte %d", r.pos)
+	if extra := bytes.TrimLeft(data[r.decoder.InputOffset():], space); len(extra) > 0 {
+		return r.Refuse("has extra data after the JSON object, at byte %d", len(data)-len(extra))
 	}
 	return nil
 }
 
-// members reads up to the closing brace, and checks that no required member is missing.
-func (r *Reader) members(known Fields, member func(string) error) error {
-	seen, err := r.pairs(known, member)
-	if err != nil {
+const space = " \t\r\n"
+
+var readers = sync.Pool{New: func() any { return new(Reader) }}
+
+// checkedByReader leaves two checks to the [Reader], so that they refuse only one call of a batch.
+var checkedByReader = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+
+// object reads an object, and calls member to read the value of each field.
+func (r *Reader) object(known Fields, member func(name string) error) error {
+	if r.decoder.PeekKind() != jsontext.KindBeginObject {
+		return r.wrongType("an object with the fields " + known.String())
+	}
+	if err := r.skipToken(); err != nil {
+		return err
+	}
+	var seen uint64 // bit i stands for name i
+	for r.hasMore() {
+		i, err := r.name(known)
+		if err != nil {
+			return err
+		}
+		r.field = known.Names[i]
+		if seen&(1<<i) != 0 {
+			return r.Refuse("is given twice")
+		}
+		seen |= 1 << i
+		if err := member(r.field); err != nil {
+			return err
+		}
+		r.field = "body"
+	}
+	if err := r.skipToken(); err != nil {
 		return err
 	}
 	for i, name := range known.Names[:known.Required] {
@@ -66,55 +102,12 @@ func (r *Reader) members(known Fields, member func(string) error) error {
 	return nil
 }
 
-// pairs reads names and values up to the closing brace. Bit i of seen stands for
-// name i.
-func (r *Reader) pairs(known Fields, member func(string) error) (seen uint64, err error) {
-	if r.skipSpace(); r.consume('}') {
-		return 0, nil
-	}
-	for {
-		i, err := r.name(known)
-		if err != nil {
-			return 0, err
-		}
-		name := known.Names[i]
-		if seen&(1<<i) != 0 {
-			return 0, &FieldError{name, "is given twice"}
-		}
-		seen |= 1 << i
-
-		r.field = name
-		if err := member(name); err != nil {
-			return 0, err
-		}
-		r.field = "body"
-
-		r.skipSpace()
-		if r.consume('}') {
-			return seen, nil
-		}
-		if !r.consume(',') {
-			return 0, r.invalid("a comma or a closing brace is missing")
-		}
-		r.skipSpace()
-	}
-}
-
-// name reads the name of a member up to its value, and returns its index among the
-// known ones.
+// name reads the name of a member, and returns its index among the known names.
 func (r *Reader) name(known Fields) (int, error) {
-	if r.peek() != '"' {
-		return 0, r.invalid("expected a field name in double quotes")
-	}
 	text, err := r.text()
 	if err != nil {
 		return 0, err
 	}
-	r.skipSpace()
-	if !r.consume(':') {
-		return 0, r.invalid("a colon is missing")
-	}
-	r.skipSpace()
 	if len(text) == 0 {
 		return 0, r.Refuse("has a field without a name")
 	}

@@ -2,16 +2,16 @@ package strictjson
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"fmt"
-	"strconv"
+	"unicode/utf8"
 )
 
-// Reader reads the value of one field. It needs no stack: an unexpected nested value is rejected at
-// its first byte, so deeply nested input cannot exhaust memory.
+// Reader reads the value of one field. An unexpected nested value is rejected at its first byte.
 type Reader struct {
-	data  []byte
-	pos   int
-	field string // the member being read, "body" between members
+	input   bytes.Buffer
+	decoder jsontext.Decoder // reads input
+	field   string           // the member being read, "body" between members
 }
 
 // Refuse returns a *[FieldError] about the member being read.
@@ -21,81 +21,74 @@ func (r *Reader) Refuse(format string, args ...any) error {
 
 // String reads a string.
 func (r *Reader) String() (string, error) {
-	if r.peek() != '"' {
-		return "", r.wrongType("a string")
-	}
 	text, err := r.text()
 	return string(text), err
 }
 
+// text reads a string. The result is valid until the next read.
+func (r *Reader) text() ([]byte, error) {
+	quoted, err := r.value(jsontext.KindString, "a string")
+	if err != nil {
+		return nil, err
+	}
+	if !utf8.Valid(quoted) {
+		return nil, r.Refuse("is not valid UTF-8")
+	}
+	if bytes.IndexByte(quoted, '\\') < 0 {
+		return quoted[1 : len(quoted)-1], nil
+	}
+	text, err := jsontext.AppendUnquote(nil, quoted)
+	if err != nil { // replacing it would make two different holders equal
+		return nil, r.Refuse("has an unpaired UTF-16 surrogate")
+	}
+	return text, nil
+}
+
 // Bool reads true or false.
 func (r *Reader) Bool() (bool, error) {
-	for _, value := range []bool{true, false} {
-		if r.takeWord(strconv.FormatBool(value)) {
-			return value, nil
-		}
+	if r.decoder.PeekKind() == jsontext.KindTrue {
+		return true, r.skipToken()
 	}
-	return false, r.wrongType("true or false")
+	_, err := r.value(jsontext.KindFalse, "true or false")
+	return false, err
 }
 
 // Strings reads a list of strings, which may be empty.
 func (r *Reader) Strings() ([]string, error) {
 	all := []string{}
 	err := r.list("a list of strings", func(int) error {
-		if r.peek() != '"' {
+		if r.decoder.PeekKind() != jsontext.KindString {
 			return r.Refuse("must be a list of strings")
 		}
-		text, err := r.text()
-		all = append(all, string(text))
+		text, err := r.String()
+		all = append(all, text)
 		return err
 	})
 	return all, err
-}
-
-// Object reads a nested object, and calls member to read the value of each field.
-func (r *Reader) Object(known Fields, member func(name string) error) error {
-	if !r.consume('{') {
-		return r.wrongType("an object with the fields " + known.String())
-	}
-	return r.members(known, member)
 }
 
 // Objects reads a list of objects whose length is between 1 and most. For each object it calls
 // next, which returns the function that reads the object's fields. Errors name a field like this:
 // "renewals[3].token".
 func (r *Reader) Objects(most int, known Fields, next func() func(name string) error) error {
-	list, count := r.field, 0
-	err := r.list(fmt.Sprintf("a list of 1 to %d objects", most), func(i int) error {
-		if i == most {
-			return r.Refuse("has more than %d objects", most)
-		}
-		count++
+	return r.objectList(most, func(i int) error {
+		list := r.field
 		r.field = "" // the item itself, which inItem names
-		if err := r.Object(known, next()); err != nil {
+		if err := r.object(known, next()); err != nil {
 			return inItem(fmt.Sprintf("%s[%d]", list, i), err)
 		}
 		r.field = list
 		return nil
 	})
-	if err == nil && count == 0 {
-		return r.Refuse("is empty; it must have 1 to %d objects", most)
-	}
-	return err
 }
 
 // Texts reads a list of objects whose length is between 1 and most, without decoding the objects.
-// It passes the raw text of each object to item, which can call [ReadObject]. One invalid object
-// therefore does not invalidate the others.
+// It passes the raw text of each object to item, which can call [ReadObject]. An object with an
+// invalid field therefore does not invalidate the others.
 func (r *Reader) Texts(most int, item func(text []byte)) error {
-	count := 0
-	err := r.list(fmt.Sprintf("a list of 1 to %d objects", most), func(i int) error {
-		if i == most {
-			return r.Refuse("has more than %d objects", most)
-		}
-		count++
-		if r.peek() != '{' {
+	return r.objectList(most, func(i int) error {
+		if r.decoder.PeekKind() != jsontext.KindBeginObject {
 			r.field = fmt.Sprintf("%s[%d]", r.field, i)
-			return r.wrongType("an object")
 		}
 		text, err := r.Text()
 		if err == nil {
@@ -103,38 +96,11 @@ func (r *Reader) Texts(most int, item func(text []byte)) error {
 		}
 		return err
 	})
-	if err == nil && count == 0 {
-		return r.Refuse("is empty; it must have 1 to %d objects", most)
-	}
-	return err
 }
 
-// Text returns the raw text of an object. It only matches braces and does not validate the
-// contents.
-func (r *Reader) Text() ([]byte, error) {
-	if r.peek() != '{' {
-		return nil, r.wrongType("an object")
-	}
-	depth, quoted := 0, false
-	for i := r.pos; i < len(r.data); i++ {
-		switch c := r.data[i]; {
-		case quoted && c == '\\':
-			i++ // what follows ends no string
-		case c == '"':
-			quoted = !quoted
-		case quoted:
-		case c == '{':
-			depth++
-		case c == '}':
-			if depth--; depth == 0 {
-				text := r.data[r.pos : i+1]
-				r.pos = i + 1
-				return text, nil
-			}
-		}
-	}
-	return nil, r.invalid("unterminated object")
-}
+// Text returns the raw text of an object, and checks only its syntax. The result is valid until the
+// next read.
+func (r *Reader) Text() ([]byte, error) { return r.value(jsontext.KindBeginObject, "an object") }
 
 // inItem adds to an error about a field which item of a list the field belongs to.
 func inItem(item string, err error) error {
@@ -148,88 +114,73 @@ func inItem(item string, err error) error {
 	return &FieldError{item + "." + e.Field, e.Detail}
 }
 
+// objectList is like list, but requires a length between 1 and most.
+func (r *Reader) objectList(most int, item func(i int) error) error {
+	count := 0
+	err := r.list(fmt.Sprintf("a list of 1 to %d objects", most), func(i int) error {
+		if i == most {
+			return r.Refuse("has more than %d objects", most)
+		}
+		count++
+		return item(i)
+	})
+	if err == nil && count == 0 {
+		return r.Refuse("is empty; it must have 1 to %d objects", most)
+	}
+	return err
+}
+
 // list calls item with r before each item of a list.
 func (r *Reader) list(want string, item func(i int) error) error {
-	if !r.consume('[') {
+	if r.decoder.PeekKind() != jsontext.KindBeginArray {
 		return r.wrongType(want)
 	}
-	if r.skipSpace(); r.consume(']') {
-		return nil
+	err := r.skipToken()
+	for i := 0; err == nil && r.hasMore(); i++ {
+		err = item(i)
 	}
-	for i := 0; ; i++ {
-		r.skipSpace()
-		if err := item(i); err != nil {
-			return err
-		}
-		r.skipSpace()
-		if r.consume(']') {
-			return nil
-		}
-		if !r.consume(',') {
-			return r.invalid("a comma or a closing bracket is missing")
-		}
+	if err != nil {
+		return err
 	}
+	return r.skipToken()
 }
 
-func (r *Reader) skipSpace() {
-	for r.pos < len(r.data) && isSpace(r.data[r.pos]) {
-		r.pos++
+// hasMore reports whether the current object or list has another element. It reports false at a
+// syntax error, which the next read then returns.
+func (r *Reader) hasMore() bool {
+	kind := r.decoder.PeekKind()
+	return kind != jsontext.KindEndObject && kind != jsontext.KindEndArray && kind != jsontext.KindInvalid
+}
+
+func (r *Reader) skipToken() error {
+	_, err := r.decoder.ReadToken()
+	return r.syntax(err)
+}
+
+// value reads the raw text of a value of the given kind, which want describes.
+func (r *Reader) value(kind jsontext.Kind, want string) ([]byte, error) {
+	if r.decoder.PeekKind() != kind {
+		return nil, r.wrongType(want)
 	}
+	text, err := r.decoder.ReadValue()
+	return text, r.syntax(err)
 }
 
-func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
-
-func isNumberByte(c byte) bool {
-	return '0' <= c && c <= '9' || c == '+' || c == '-' || c == '.' || c == 'e' || c == 'E'
+var kindNames = map[jsontext.Kind]string{
+	jsontext.KindString:      "a string",
+	jsontext.KindBeginObject: "an object",
+	jsontext.KindBeginArray:  "an array",
+	jsontext.KindNumber:      "a number",
+	jsontext.KindTrue:        "a boolean",
+	jsontext.KindFalse:       "a boolean",
+	jsontext.KindNull:        "null; omit a field that has no value",
 }
 
-// peek returns the next byte, 0 at the end.
-func (r *Reader) peek() byte {
-	if r.pos == len(r.data) {
-		return 0
-	}
-	return r.data[r.pos]
-}
-
-func (r *Reader) consume(c byte) bool {
-	if r.peek() != c {
-		return false
-	}
-	r.pos++
-	return true
-}
-
-func (r *Reader) takeWord(word string) bool {
-	if !bytes.HasPrefix(r.data[r.pos:], []byte(word)) {
-		return false
-	}
-	r.pos += len(word)
-	return true
-}
-
-// wrongType names the type of the next value, where another one was expected.
+// wrongType names the type of the next value, where another type was expected.
 func (r *Reader) wrongType(want string) error {
-	got := ""
-	switch c := r.peek(); {
-	case c == '"':
-		got = "a string"
-	case c == '{':
-		got = "an object"
-	case c == '[':
-		got = "an array"
-	case c == '-' || c >= '0' && c <= '9':
-		got = "a number"
-	case r.takeWord("true") || r.takeWord("false"):
-		got = "a boolean"
-	case r.takeWord("null"):
-		got = "null; omit a field that has no value"
-	default:
-		return r.invalid("expected a value")
+	token, err := r.decoder.ReadToken()
+	if err != nil {
+		return r.syntax(err)
 	}
-	return r.Refuse("must be %s, not %s", want, got)
-}
-
-// invalid refuses what is not JSON at all.
-func (r *Reader) invalid(format string, args ...any) error {
-	return r.Refuse("is not valid JSON at byte %d: %s", r.pos, fmt.Sprintf(format, args...))
+	return r.Refuse("must be %s, not %s", want, kindNames[token.Kind()])
 }

@@ -39,10 +39,10 @@ func TestRenewMany_NamesTheInvalidRenewal(t *testing.T) {
 		{"nested too deep", list(`{"name":{"x":1},"token":1}`), "renewals[0].name", "not an object"},
 		{"field twice", list(`{"name":"a","name":"b","token":1}`), "renewals[0].name", "is given twice"},
 		{"name twice", list(one, `{"name":"a","token":2}`), "renewals[1].name", "a is given twice"},
-		{"trailing comma", list(one, ""), "renewals[1]", "expected a value"},
+		{"trailing comma", list(one, ""), "renewals", "expected a value"},
 		{"no comma", `{"holder":"h","renewals":[` + one + one + `]}`, "renewals", "a comma or a closing bracket is missing"},
-		{"not closed", `{"holder":"h","renewals":[` + one, "renewals", "a comma or a closing bracket is missing"},
-		{"cut off in an object", `{"holder":"h","renewals":[{"name":"a"`, "body", "a comma or a closing brace is missing"},
+		{"not closed", `{"holder":"h","renewals":[` + one, "renewals", "is cut off"},
+		{"cut off in an object", `{"holder":"h","renewals":[{"name":"a"`, "body", "is cut off"},
 		{"data after the body", list(one) + "]", "body", "extra data"},
 		{"list twice", `{"holder":"h","renewals":[` + one + `],"renewals":[` + one + `]}`, "renewals", "is given twice"},
 	} {
@@ -70,7 +70,9 @@ func TestBatch_RefusesOnlyTheInvalidCall(t *testing.T) {
 		{`{"renew":{"name":{"x":{}},"holder":"h","token":1}}`, "name", "must be a string"},
 		{`{"release":{"name":"a","holder":"h","token":1},"renew":{"name":"a","holder":"h","token":1}}`, "renew", "second call"},
 		{`{"acquire":{"name":"a","holder":"h","ttl_ms":1000,"wait_ms":1}}`, "wait_ms", "must be 0 in a batch"},
-		{`{"acquire":{"name":"a" "holder":"h"}}`, "body", "a comma or a closing brace is missing"},
+		{`{"acquire":{"name":"a","name":"b"}}`, "name", "is given twice"},
+		{`{"acquire":{"name":"a","holder":"\ud800"}}`, "holder", "surrogate"},
+		{`{"acquire":{"name":"a","holder":"` + "\xff" + `"}}`, "holder", "UTF-8"},
 	} {
 		calls, err := Batch([]byte(`{"calls":[`+good+","+tc.call+","+good+`]}`), ttl)
 		if err != nil || len(calls) != 3 || calls[0].Err != nil || calls[2].Err != nil {
@@ -80,15 +82,16 @@ func TestBatch_RefusesOnlyTheInvalidCall(t *testing.T) {
 		}
 	}
 	for body, says := range map[string]string{
-		`{}`:                        "calls is missing",
-		`{"calls":[]}`:              "is empty",
-		`{"calls":{}}`:              "a list of 1 to 256 objects, not an object",
-		`{"calls":[7]}`:             "must be an object, not a number",
-		`{"calls":[` + good:         "a comma or a closing bracket is missing",
-		`{"calls":[{"renew":{]}`:    "unterminated object",
-		`{"calls":[{"renew":{"a\`:   "unterminated object",
-		`{"calls":[` + good + `]}}`: "extra data",
-		`{"calls":[` + strings.Repeat(good+",", 256) + good + `]}`: "more than 256",
+		`{}`:                     "calls is missing",
+		`{"calls":[]}`:           "is empty",
+		`{"calls":{}}`:           "a list of 1 to 256 objects, not an object",
+		`{"calls":[7]}`:          "must be an object, not a number",
+		`{"calls":[` + good:      "is cut off",
+		`{"calls":[{"renew":{]}`: "expected a field name",
+		`{"calls":[` + good + `,{"renew":{"name":"a" "token":1}}]}`: "a comma or a closing brace is missing",
+		`{"calls":[{"renew":{"a\`:                                   "is cut off",
+		`{"calls":[` + good + `]}}`:                                 "extra data",
+		`{"calls":[` + strings.Repeat(good+",", 256) + good + `]}`:  "more than 256",
 	} {
 		if _, err := Batch([]byte(body), ttl); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%.80s: got %v, want %s", body, err, says)
