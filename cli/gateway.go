@@ -19,6 +19,7 @@ import (
 	"leasehold/internal/keyrule"
 	"leasehold/internal/loopback"
 	proc "leasehold/internal/process"
+	"leasehold/internal/serveraddr"
 	"leasehold/supervise"
 )
 
@@ -121,19 +122,21 @@ func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Confi
 	if cfg.TLS, err = a.readCA(c.Context, p.env); err != nil {
 		return cfg, asUsageError(c, err)
 	}
-	for _, server := range access.Servers {
-		server = strings.TrimSpace(server)
-		if cfg.TLS == nil && strings.HasPrefix(strings.ToLower(server), "https://") {
+	given, err := serveraddr.ParseList(access.Servers, cfg.TLS != nil)
+	if err != nil {
+		return cfg, asUsageError(c, err)
+	}
+	for _, server := range given.Servers {
+		if server.Path != "" {
+			return cfg, usagef(c, "server %q has a path; give the address of a node", server.Address+server.Path)
+		}
+		if cfg.TLS == nil && server.Scheme == "https" {
 			cfg.TLS = new(tls.Config) // either all nodes use TLS, or none does
 		}
-		address := withoutScheme(server)
-		if strings.Contains(address, "/") {
-			return cfg, usagef(c, "server %q has a path; give the address of a node", server)
-		}
-		cfg.Servers = append(cfg.Servers, address)
+		cfg.Servers = append(cfg.Servers, server.Address)
 	}
 	if cfg.TLS == nil {
-		cfg.KeyRefusal = keyrule.Check(access.Servers, false)
+		cfg.KeyRefusal = keyrule.Check(given.Servers, false)
 	}
 	cfg.Dial = loopback.Dialer{Timeout: 3 * time.Second}.DialContext
 	return cfg, nil

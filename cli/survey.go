@@ -13,6 +13,7 @@ import (
 	"leasehold/client"
 	"leasehold/httpapi/wire"
 	"leasehold/internal/plain"
+	"leasehold/internal/serveraddr"
 )
 
 // noResponseError returns the error for a survey in which every node failed to respond or rejected the
@@ -141,12 +142,13 @@ func queryAll(ctx context.Context, servers []string, ask func(context.Context, s
 	return nodes
 }
 
+// withoutScheme returns a server in the form in which nodes name each other, or unchanged if it is invalid.
 func withoutScheme(server string) string {
-	_, address, found := strings.Cut(server, "://")
-	if !found {
-		address = server
+	parsed, err := serveraddr.Parse(server, "http")
+	if err != nil {
+		return server
 	}
-	return strings.TrimSuffix(address, "/")
+	return parsed.Address + parsed.Path
 }
 
 func membersKnownTo(s wire.Status) []wire.Node {

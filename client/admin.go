@@ -15,6 +15,7 @@ import (
 
 	"leasehold/httpapi/wire"
 	"leasehold/internal/keyrule"
+	"leasehold/internal/serveraddr"
 )
 
 // Status returns one server's view of itself. The request goes only to that server and is not
@@ -170,15 +171,17 @@ func (api *API) HealFault(ctx context.Context, server, id string) (wire.Faults, 
 // to another server, because the caller wants the response of this particular server.
 func callServer[T any](ctx context.Context, api *API, server string, r request) (T, error) {
 	var into T
-	base, err := parseServer(server, api.servers.scheme)
+	chosen, err := serveraddr.Parse(server, api.servers.scheme)
 	if err != nil {
 		return into, err
 	}
-	if via, routed := api.servers.routeTo(host(base)); routed && !strings.Contains(base, memberPrefix) {
+	base := chosen.URL()
+	if via, routed := api.servers.routeTo(chosen.Address); routed && chosen.Path == "" {
 		base, r.member = via.gateway, via.id
 	}
 	if *api.key.Load() != "" && !isHTTPS(base) && !api.servers.belongsToCluster(base) {
-		if err := keyrule.Check([]string{server}, api.hasCA); err != nil {
+		chosen.Scheme = "http" // even if it is only the gateway that lacks TLS
+		if err := keyrule.Check([]serveraddr.Server{chosen}, api.hasCA); err != nil {
 			return into, err
 		}
 	}

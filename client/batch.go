@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/serveraddr"
 )
 
 // Concurrent calls to one server are sent together in one HTTP request, a batch, which makes each
@@ -340,7 +341,7 @@ func (res response) forCall(r request, one batchResult) response {
 		if res.gateway {
 			res.location = r.path // after a redirect, the gateway finds the new leader
 		} else if p.Status == http.StatusTemporaryRedirect && p.Leader != nil {
-			res.location = "//" + escapeZone(p.Leader.Address) + r.path // keeps the scheme of this server
+			res.location = "//" + serveraddr.EscapeZone(p.Leader.Address) + r.path // keeps the scheme of this server
 		}
 	case r.batchKey == "acquire" && one.Acquire != nil:
 		res.value = *one.Acquire

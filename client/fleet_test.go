@@ -499,10 +499,7 @@ func TestClient_LeaderThatWasSlowBefore_GetsNoLeaderQueries(t *testing.T) {
 
 func TestServerList_RefreshesMembersOnlyForAnUnfamiliarLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		list, err := newServerList(Config{Servers: []string{"a:1", "b:1"}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		list := network{}.client(t, Config{Servers: []string{"a:1", "b:1"}}).servers
 		for i, step := range []struct {
 			after  time.Duration
 			leader string

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/serveraddr"
 )
 
 // A gateway ("leasehold gateway") brings each request to the leader, or to the member that its path names.
@@ -14,7 +15,7 @@ import (
 // another cluster. The client therefore never contacts an address that a gateway has named.
 const (
 	gatewayHeader = "X-Leasehold-Gateway"
-	memberPrefix  = "/nodes/" // followed by a node ID
+	memberPrefix  = serveraddr.MemberPrefix
 )
 
 // route says that a member is reached through a gateway.

@@ -2,18 +2,13 @@ package client
 
 import (
 	"errors"
-	"fmt"
-	"net"
 	"net/url"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"leasehold/internal/redact"
-	"leasehold/internal/utf8text"
+	"leasehold/internal/serveraddr"
 )
 
 // serverList holds the servers that the client knows, and which of them it believes to be the
@@ -50,16 +45,13 @@ type serverList struct {
 	newLeader chan struct{}
 }
 
-func newServerList(config Config) (*serverList, error) {
+func newServerList(given serveraddr.List, onlyGiven bool) *serverList {
 	s := &serverList{
-		scheme: config.scheme(), onlyGiven: config.DisableDiscovery, onlyHTTPS: true,
+		scheme: given.Scheme, onlyGiven: onlyGiven, onlyHTTPS: true,
 		split: make(map[string][]string), discoveredAt: time.Now(), newLeader: make(chan struct{}),
 	}
-	for _, address := range config.Servers {
-		base, err := parseServer(address, s.scheme)
-		if err != nil {
-			return nil, err
-		}
+	for _, server := range given.Servers {
+		base := server.URL()
 		if !slices.Contains(s.given, base) {
 			s.given = append(s.given, base)
 			s.split[base] = []string{base}
@@ -67,7 +59,7 @@ func newServerList(config Config) (*serverList, error) {
 		}
 	}
 	s.ranked = slices.Clone(s.given)
-	return s, nil
+	return s
 }
 
 var (
@@ -248,48 +240,10 @@ func (s *serverList) forgetLeader() {
 // part: https://10.0.0.2@all.example:8001. [API.httpClientFor] removes that part and returns a
 // client that connects to the address, so TLS and the Host header still use the name.
 
-// parseServer returns the base URL of a server.
-func parseServer(server, scheme string) (string, error) {
-	bad := func(why string) (string, error) {
-		return "", fmt.Errorf("server %q: %s; use the form host:port, http://host:port or https://host:port", redact.Address(server), why)
-	}
-	text, err := utf8text.Value(server) // it may come from a file or a variable
-	if err != nil {
-		return bad("the address " + err.Error())
-	}
-	if !strings.Contains(text, "://") {
-		text = scheme + "://" + text
-	}
-	if !strings.Contains(text, "%25") || strings.Contains(text, "%25]") {
-		text = escapeZone(text) // the zone is written as for "serve --address", not as in a URL
-	}
-	u, err := url.Parse(text)
-	switch {
-	case err != nil:
-		return bad("invalid address")
-	case u.Scheme != "http" && u.Scheme != "https":
-		return bad("unsupported scheme " + u.Scheme)
-	case u.User != nil || !serverPath.MatchString(u.Path) || u.RawQuery != "" || u.Fragment != "":
-		return bad("the address has more than a host and a port")
-	}
-	host, port, err := net.SplitHostPort(u.Host)
-	if err != nil || host == "" || port == "" {
-		return bad("host or port is missing")
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return bad("the port is not a number from 1 to 65535")
-	}
-	return baseURL(u.Scheme, u.Host) + strings.TrimRight(u.EscapedPath(), "/"), nil
-}
-
-// serverPath matches an empty path, or the path of one member at a gateway.
-var serverPath = regexp.MustCompile(`^(` + memberPrefix + `[^/@]+)?/*$`)
-
 // baseURL returns the base URL of a node's host:port.
-func baseURL(scheme, address string) string { return scheme + "://" + escapeZone(address) }
-
-// escapeZone escapes the % before the zone of an IPv6 address, as a URL requires.
-func escapeZone(address string) string { return strings.Replace(address, "%", "%25", 1) }
+func baseURL(scheme, address string) string {
+	return serveraddr.Server{Scheme: scheme, Address: address}.URL()
+}
 
 // withIP returns the server at one IP address of its name.
 func withIP(server, ip string) string {

@@ -14,6 +14,7 @@ import (
 	"leasehold/internal/oserr"
 	"leasehold/internal/plain"
 	"leasehold/internal/redact"
+	"leasehold/internal/serveraddr"
 )
 
 // This file keeps apart the clusters that share a machine, for example those of several students.
@@ -234,9 +235,9 @@ func (c *cluster) describeListener(node string, others []nodeProcess) string {
 func (c *cluster) reportOtherServers() {
 	servers := strings.TrimSpace(c.Getenv(serversVariable))
 	own := append(c.addresses(possibleNodes), c.gatewayAddress())
-	isOther := func(server string) bool {
-		server = strings.Replace(strings.ToLower(server), "localhost:", "127.0.0.1:", 1)
-		return !slices.ContainsFunc(own, func(address string) bool { return strings.Contains(server, address) })
+	isOther := func(text string) bool {
+		server, _ := serveraddr.Parse(text, "http") // an invalid server has no address
+		return !slices.Contains(own, strings.Replace(strings.ToLower(server.Address), "localhost:", "127.0.0.1:", 1))
 	}
 	if servers == "" || !slices.ContainsFunc(strings.Split(servers, ","), isOther) {
 		return
