@@ -18,6 +18,7 @@ import (
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
 	"leasehold/internal/plain"
+	"leasehold/internal/textfile"
 )
 
 func (p *program) faultCommand() *urfave.Command {
@@ -376,14 +377,14 @@ func (p *program) playSchedule(c *urfave.Context, f *scheduleFlags) error {
 func (p *program) readSchedule(c *urfave.Context, file string) (faults.Schedule, error) {
 	steps, err := interruptible(c.Context, func() (faults.Schedule, error) {
 		if file == "-" {
-			return faults.ReadSchedule(p.stdin)
+			return faults.ReadSchedule(textfile.NewReader(p.stdin))
 		}
 		f, err := os.Open(file)
 		if err != nil {
 			return nil, err
 		}
 		defer f.Close()
-		return faults.ReadSchedule(f)
+		return faults.ReadSchedule(textfile.NewReader(f))
 	})
 	if err == nil && len(steps) == 0 {
 		err = errors.New("the schedule has no steps")

@@ -287,6 +287,8 @@ func TestFault_Schedule_IsValidatedBeforeItRuns(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                      "the schedule has no steps",
 		`{"at_ms":0,"node":"n1","fault":"cut"}`: "line 1: duration_ms must be a whole number from 1 to 86400000",
+		"\ufeff{}":                              "line 1: at_ms is missing",
+		fromPowerShell("\n{}"):                  "line 2: at_ms is missing",
 		"\n{}":                                  "line 2: at_ms is missing",
 		`{"at_ms":0,"node":"n1","fault":"cut","duration_ms":1}` + "\n" + `{"at_ms":0,"node":"leader","fault":"kill"}`:     "step 2 (kill on leader) needs control of the node's process",
 		`{"at_ms":0,"node":"n1","fault":"cut","duration_ms":1}` + "\n" + `{"at_ms":0,"node":"n1","fault":"no","peers":1}`: "line 2: peers must be a list of strings",

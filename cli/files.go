@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 
+	"leasehold/internal/textfile"
 	"leasehold/internal/utf8text"
 )
 
@@ -19,8 +20,8 @@ const (
 	maxRecord  = 256 << 20 // the output of hold
 )
 
-// readFile reads a text file of at most limit bytes, and removes its byte-order mark. The file may
-// be a pipe, as with <(…).
+// readFile reads a text file of at most limit bytes, and returns it in UTF-8. The file may be a pipe,
+// as with <(…).
 func readFile(ctx context.Context, name string, limit int64) ([]byte, error) {
 	return interruptible(ctx, func() ([]byte, error) {
 		f, err := os.Open(name)
@@ -28,15 +29,12 @@ func readFile(ctx context.Context, name string, limit int64) ([]byte, error) {
 			return nil, err
 		}
 		defer f.Close()
-		text, err := io.ReadAll(io.LimitReader(f, limit+1))
+		text, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), limit+1))
 		if err != nil {
 			return nil, err
 		}
 		if int64(len(text)) > limit {
 			return nil, fmt.Errorf("%s is too large: the limit is %d KiB", name, limit>>10)
-		}
-		if text, err = utf8text.Plain(text); err != nil {
-			return nil, fmt.Errorf("%s %w", name, err)
 		}
 		return text, nil
 	})

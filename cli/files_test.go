@@ -47,7 +47,6 @@ func TestReadKey_TreatsFileAndVariableAlike(t *testing.T) {
 		key + "\n":              "",
 		"\ufeff" + key + "\r\n": "",
 		"\n " + key + " \n\n":   "",
-		"\xff\xfen\x00":         "is encoded in UTF-16",
 		key + "\n" + key:        "has several lines",
 		`"` + key + `"`:         `contains the character '"'`,
 		key + "\u200b":          `contains the character '\u200b'`,
@@ -66,6 +65,22 @@ func TestReadKey_TreatsFileAndVariableAlike(t *testing.T) {
 		}
 	}
 	run(t, unusedAddress(t), "list", "--key-file", os.DevNull).expect(t, exitUsage, "", os.DevNull+" is empty")
+}
+
+// fromPowerShell returns ASCII text as the > of Windows PowerShell writes it.
+func fromPowerShell(text string) string {
+	return "\xff\xfe" + strings.Join(strings.Split(text+"\r\n", ""), "\x00") + "\x00"
+}
+
+func TestReadKey_ReadsAFileFromPowerShell(t *testing.T) {
+	const key = "nightly.SECRET"
+	file := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(file, []byte(fromPowerShell(key)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := readKey(t.Context(), "--key-file", file, nil); got != key || err != nil {
+		t.Errorf("got %q, %v, want %q", got, err, key)
+	}
 }
 
 func TestRun_VariablesFilledFromFiles(t *testing.T) {

@@ -61,7 +61,7 @@ func TestTimeline_ExplainsInvalidInput(t *testing.T) {
 		{"", quoted, exitError, "the files contain no output"},
 		{"hello\nyou\n", quoted, exitError, `line 1 is not output of "leasehold hold --json"`},
 		{"{}\n{}\n", quoted, exitError, "the event, holder or token is missing"},
-		{"\xff\xfe{\x00", quoted, exitError, file + " is encoded in UTF-16"},
+		{fromPowerShell("{}\n{}"), quoted, exitError, "the event, holder or token is missing"},
 		{"\ufeff{}\n{}\n", quoted, exitError, "the event, holder or token is missing"},
 		{"", strconv.Quote(file + ".not"), exitError, "no such file"},
 		{"", "--name a//b " + quoted, exitUsage, "--name: "},

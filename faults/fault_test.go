@@ -10,7 +10,6 @@ import (
 
 	"leasehold/faults"
 	"leasehold/internal/strictjson"
-	"leasehold/internal/utf8text"
 )
 
 // good has the JSON of a valid fault for each kind that a node can inject.
@@ -119,17 +118,6 @@ func TestParse_Hostile(t *testing.T) {
 		if !errors.As(err, &bad) || !strings.HasPrefix(err.Error(), strings.Split(want, " ")[0]) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s:\ngot  %v\nwant %s", body, err, want)
 		}
-	}
-}
-
-// A schedule may begin with a byte-order mark. A schedule in UTF-16 fails with ErrUTF16.
-func TestReadSchedule_Encodings(t *testing.T) {
-	const step = `{"at_ms":0,"node":"n1","fault":"cut","duration_ms":5}` + "\n"
-	if s, err := faults.ReadSchedule(strings.NewReader("\ufeff" + step)); err != nil || len(s) != 1 {
-		t.Errorf("with a byte-order mark: got %v, %v, want one step", s, err)
-	}
-	if _, err := faults.ReadSchedule(strings.NewReader("\xff\xfe" + strings.Join(strings.Split(step, ""), "\x00"))); !errors.Is(err, utf8text.ErrUTF16) {
-		t.Errorf("UTF-16: got %v, want ErrUTF16", err)
 	}
 }
 

@@ -99,14 +99,7 @@ func ReadSchedule(r io.Reader) (Schedule, error) {
 	n := 0
 	for lines.Scan() {
 		n++
-		line := lines.Bytes()
-		if n == 1 {
-			var err error
-			if line, err = utf8text.Plain(line); err != nil {
-				return nil, fmt.Errorf("the schedule %w", err)
-			}
-		}
-		line = bytes.TrimSpace(line)
+		line := bytes.TrimSpace(lines.Bytes())
 		if len(line) == 0 || line[0] == '#' {
 			continue
 		}

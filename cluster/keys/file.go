@@ -10,6 +10,7 @@ import (
 
 	"leasehold/internal/nonblock"
 	"leasehold/internal/reload"
+	"leasehold/internal/utf8text"
 )
 
 // File is a keys file that is reloaded when it changes. If the new contents are invalid, the
@@ -85,6 +86,9 @@ func Add(path, name string, may ...string) (*Key, string, error) {
 	text, err := reload.ReadFile(path)
 	if err != nil {
 		return nil, "", err
+	}
+	if _, err := utf8text.Plain(text); err != nil { // a line in UTF-8 would damage the file
+		return nil, "", fmt.Errorf("cannot add a key, because %s %w", path, err)
 	}
 	ring, err := parse(text)
 	if err != nil {

@@ -155,6 +155,23 @@ func TestAdd(t *testing.T) {
 	}
 }
 
+func TestFileInUTF16_IsReadButNotChanged(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "keys")
+	text := []byte("\xff\xfe" + strings.Join(strings.Split("a read "+hash("a.1")+"\r\n", ""), "\x00") + "\x00")
+	if ring, err := Parse(text); err != nil || ring.Find("a.1") == nil {
+		t.Errorf("Parse returned %+v, %v; want the key a", ring, err)
+	}
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := Add(path, "b", "read"); err == nil || !strings.Contains(err.Error(), "is encoded in UTF-16") {
+		t.Errorf("Add returned %v, want an error that names the encoding", err)
+	}
+	if after, err := os.ReadFile(path); err != nil || !bytes.Equal(after, text) {
+		t.Errorf("Add has changed the file to %q, %v", after, err)
+	}
+}
+
 // If concurrent calls add the same name, exactly one succeeds, even if the file did not exist. No
 // key with another name is lost.
 func TestAdd_ConcurrentCalls(t *testing.T) {

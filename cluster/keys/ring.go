@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"leasehold/internal/textfile"
 	"leasehold/internal/utf8text"
 )
 
@@ -41,15 +42,13 @@ func Parse(text []byte) (*Ring, error) {
 
 func parse(text []byte) (*Ring, error) {
 	r := &Ring{ID: fmt.Sprintf("%x", sha256.Sum256(text))[:8], byName: make(map[string]*Key)}
-	plain, err := utf8text.Plain(text)
-	if err != nil {
-		return nil, fmt.Errorf("the file %w", err)
-	}
+	plain := textfile.Decode(text)
 	number, lines := 0, make(map[string]int)
 	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(plain))) {
 		number++
 		// Concatenation leaves a byte-order mark, or UTF-16, at the start of a later line.
-		if line, err = utf8text.Value(line); err != nil {
+		line, err := utf8text.Value(line)
+		if err != nil {
 			return nil, fmt.Errorf("line %d %w", number, err)
 		}
 		line, _, _ = strings.Cut(line, "#")

@@ -56,7 +56,7 @@ func TestParse_Broken(t *testing.T) {
 		{good + "nightly write /jobs " + sum("x"), `invalid prefix "/jobs"`},
 		{good + "night/ly read " + sum("x"), `invalid key name "night/ly"`},
 		{good + "\n" + good, "line 3: ops is already defined on line 1"},
-		{"\xff\xfeo\x00", "UTF-16"},
+		{good + "o\x00p\x00", "line 2 is encoded in UTF-16"},
 	} {
 		if _, err := Parse([]byte(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%q: got %v, want %q", c.text, err, c.want)

@@ -1,4 +1,4 @@
-// Package utf8text handles text that comes from users, in files and in request bodies. [Plain] and
-// [Value] remove the byte-order mark that some editors and shells write, and detect UTF-16.
-// [IsName] validates the names of nodes and API keys, and [Clip] shortens text for error messages.
+// Package utf8text handles text from users that must be UTF-8, such as a request body or an environment
+// variable. [Plain] and [Value] remove a byte-order mark, and refuse UTF-16. [IsName] validates the names
+// of nodes and API keys, and [Clip] shortens text for error messages. Package textfile decodes files.
 package utf8text

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrUTF16 reports that text is encoded in UTF-16. The caller puts the subject of the sentence,
-// such as "the file", before the message.
+// such as "the key", before the message.
 var ErrUTF16 = errors.New("is encoded in UTF-16 but must be UTF-8; in PowerShell, use Set-Content -Encoding utf8 instead of >")
 
 // byteOrderMark is the prefix that some programs write at the start of UTF-8 text.

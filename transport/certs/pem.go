@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"leasehold/internal/utf8text"
+	"leasehold/internal/textfile"
 )
 
 // Every PEM file is read here. The standard library skips a block that it cannot decode, so a
@@ -148,19 +148,18 @@ func decodeBlocks(text []byte) ([]block, error) {
 }
 
 // splitLines returns the lines of a text file without the white space around them. Concatenation
-// can leave a byte-order mark, or UTF-16, in the middle of a file.
+// can leave a byte-order mark, or another encoding, in the middle of a file.
 func splitLines(text []byte) ([]string, error) {
 	if bytes.HasPrefix(text, []byte{0x30, 0x81}) || bytes.HasPrefix(text, []byte{0x30, 0x82}) { // an ASN.1 sequence
 		return nil, errors.New("the file is binary (DER or PKCS #12); convert it to PEM")
 	}
-	text, err := utf8text.Plain(text)
-	if err != nil {
-		return nil, fmt.Errorf("the file %w", err)
-	}
+	text = textfile.Decode(text)
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "").Replace(string(text)), "\n")
 	for i, line := range lines {
-		if strings.ContainsRune(line, 0) {
-			return nil, fmt.Errorf("line %d is binary or UTF-16; the file must be PEM in UTF-8", i+1)
+		// In the wrong encoding, the dashes of a BEGIN line contain one of these characters. Without this
+		// check, that block would be ignored like a comment.
+		if strings.ContainsAny(line, "\x00\u2d2d") {
+			return nil, fmt.Errorf("line %d is binary, or mixes UTF-8 and UTF-16; save the whole file as PEM in UTF-8", i+1)
 		}
 		lines[i] = strings.TrimSpace(line)
 	}

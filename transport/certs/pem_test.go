@@ -32,6 +32,7 @@ func utf16(ascii string) string {
 func TestPEM_AcceptsFilesAsEditorsSaveThem(t *testing.T) {
 	for name, save := range map[string]func(string) string{
 		"byte-order mark":  func(s string) string { return "\ufeff" + s },
+		"UTF-16":           utf16,
 		"CRLF":             func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") },
 		"CR":               func(s string) string { return strings.ReplaceAll(s, "\n", "\r") },
 		"no final newline": strings.TrimSpace,
@@ -61,10 +62,8 @@ func TestPEM_ErrorsNameTheCause(t *testing.T) {
 	lines := strings.SplitAfter(ca, "\n")
 	der, _ := pem.Decode([]byte(ca))
 	for _, c := range []struct{ cert, key, ca, want string }{
-		{utf16(cert), key, ca, "CERT: the file is encoded in UTF-16"},
-		{cert, utf16(key), ca, "KEY: the file is encoded in UTF-16"},
-		{cert, key, utf16(ca), "CA: the file is encoded in UTF-16"},
-		{cert, key, ca + utf16(ca), "is binary or UTF-16"},
+		{cert, key, ca + utf16(ca), "mixes UTF-8 and UTF-16"},
+		{cert, key, utf16(ca) + ca, "mixes UTF-8 and UTF-16"},
 		{cert, key, string(der.Bytes), "CA: the file is binary (DER"},
 		{cert, key, "\n" + lines[0] + "?" + strings.Join(lines[1:], "") + ca, "CA: line 2: the PEM block that begins here is damaged"},
 		{cert, key, lines[0] + lines[1] + ca, "CA: line 1: the PEM block that begins here is damaged"},

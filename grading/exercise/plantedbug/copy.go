@@ -17,6 +17,7 @@ import (
 
 	"leasehold/grading/exercise"
 	"leasehold/internal/litter"
+	"leasehold/internal/textfile"
 )
 
 // A working copy is a module named leasehold with a few of the repository's packages. An editor can
@@ -94,9 +95,9 @@ func readSeed(dir string) (uint64, error) {
 	return seed, nil
 }
 
-// plain removes what an editor on Windows may add to a file: a byte-order mark and carriage returns.
+// plain undoes what an editor on Windows may change in a file: its encoding and its line endings.
 func plain(text []byte) []byte {
-	return bytes.ReplaceAll(bytes.TrimPrefix(text, []byte("\ufeff")), []byte("\r\n"), []byte("\n"))
+	return bytes.ReplaceAll(textfile.Decode(text), []byte("\r\n"), []byte("\n"))
 }
 
 // createCopy writes a working copy next to dir and then renames it, so that an interrupted command

@@ -83,6 +83,7 @@ func TestReadCommands_IgnoresHowAnEditorSavesTheFile(t *testing.T) {
 		"CRLF":                strings.ReplaceAll(plain, "\n", "\r\n"),
 		"CR":                  strings.ReplaceAll(plain, "\n", "\r"),
 		"byte-order mark":     "\ufeff" + plain,
+		"UTF-16":              "\xff\xfe" + strings.Join(strings.Split(plain, ""), "\x00") + "\x00",
 		"empty lines":         "\n \n" + strings.ReplaceAll(plain, "n1\n", "n1\n\n") + "\n",
 		"trailing spaces":     strings.ReplaceAll(plain, "\n", " \t\n"),
 		"non-breaking spaces": strings.ReplaceAll(plain, " ", "\u00a0"),
@@ -147,7 +148,6 @@ func TestReadCommands_RefusesWhatItCannotReplay(t *testing.T) {
 		"line 201: a file may have at most 200 commands": strings.Repeat("heal\n", maxCommands+1),
 		"at most 8 KiB":       "curl " + strings.Repeat("-dx ", 60_000),
 		"larger than 256 KiB": strings.Repeat("#", maxFileSize+1),
-		"UTF-16":              "\xff\xfeh\x00",
 	} {
 		if _, err := read(t, text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want %q", err, want)

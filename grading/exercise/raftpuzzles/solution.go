@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode"
 
-	"leasehold/internal/utf8text"
+	"leasehold/internal/textfile"
 )
 
 // The limits of one file. The exercise's README states them.
@@ -40,10 +40,7 @@ func readSolution(file string) (solution, error) {
 	if err != nil {
 		return solution{}, err
 	}
-	if text, err = utf8text.Plain(text); err != nil {
-		return solution{}, fmt.Errorf("the file %w", err)
-	}
-	return parseSolution(string(text))
+	return parseSolution(string(textfile.Decode(text)))
 }
 
 var (
