@@ -101,6 +101,7 @@ func TestReadObject_Refuses(t *testing.T) {
 		`{"name":"a",}`:               "body is not valid JSON at byte 11: expected a field name in double quotes",
 		`{holder:"a"}`:                "body is not valid JSON at byte 1: expected a field name in double quotes",
 		`{name:"a"}`:                  "body is not valid JSON at byte 2: expected a field name in double quotes",
+		`{{"name":"a"}}`:              "body is not valid JSON at byte 1: expected a field name in double quotes",
 		`{"name":node1}`:              "name is not valid JSON at byte 9: expected a value",
 		`{"on":True}`:                 "on is not valid JSON at byte 6: expected a value",
 		`{"name":"C:\users"}`:         "name is not valid JSON at byte 11: invalid escape sequence; double a backslash",

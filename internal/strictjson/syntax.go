@@ -33,7 +33,7 @@ func (r *Reader) explain(message string) string {
 		return "a control character in a string must be escaped"
 	case has("escape sequence"):
 		return `invalid escape sequence; double a backslash that is part of the text, and put four hexadecimal digits after \u`
-	case has("at start of string"), startsNoValue && r.expectsName():
+	case has("at start of string"), has("name must be a string"), startsNoValue && r.expectsName():
 		return "expected a field name in double quotes"
 	case startsNoValue:
 		return "expected a value, such as a number or a string in double quotes"
