@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	proc "leasehold/internal/process"
 	"leasehold/supervise"
 	"leasehold/supervise/proctree"
 )
@@ -183,12 +184,8 @@ func (p *process) allGone(t *testing.T, by time.Time) string {
 
 // stateOf returns the state letter of a process from /proc, or "" if the process does not exist.
 func stateOf(pid int) string {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return ""
-	}
-	_, rest, _ := strings.Cut(string(text), ") ")
-	return rest[:1]
+	stat, _ := proc.StatOf(pid)
+	return stat.State
 }
 
 // alive reports whether a process exists and is not a zombie. A paused process counts as alive.

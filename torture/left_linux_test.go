@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"leasehold/internal/process"
 )
 
 // Whichever signal ends "leasehold torture", none of its node processes keeps running.
@@ -31,7 +33,7 @@ func TestTorture_LeavesNothingRunning(t *testing.T) {
 			checkEnd(t, cmd, how)
 			within(t, 5*time.Second, "all nodes to exit", func() bool {
 				for _, pid := range nodes {
-					if s := stateOf(pid); s != "" && s != "Z" {
+					if s, exists := process.StatOf(pid); exists && s.State != "Z" {
 						return false
 					}
 				}
@@ -87,14 +89,4 @@ func childrenOf(parent int) (pids []int) {
 		}
 	}
 	return pids
-}
-
-// stateOf returns the state letter of a process from /proc, or "" if the process does not exist.
-func stateOf(pid int) string {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return ""
-	}
-	_, rest, _ := strings.Cut(string(text), ") ")
-	return rest[:1]
 }

@@ -1,7 +1,6 @@
 package process
 
 import (
-	"bytes"
 	"os"
 	"strconv"
 	"strings"
@@ -16,17 +15,15 @@ func Find(pid int) (Info, bool) {
 	if len(args) == 0 {
 		return Info{}, false
 	}
-	stat, _ := os.ReadFile(dir + "/stat")
+	stat, _ := StatOf(pid)
 	owner, err := os.Stat(dir)
 	if err != nil {
 		return Info{}, false
 	}
-	// The state follows the name of the program, which is in parentheses and may contain some.
-	state := stat[bytes.LastIndexByte(stat, ')')+1:]
 	return Info{
 		PID:       pid,
 		Args:      strings.Split(strings.TrimSuffix(string(args), "\x00"), "\x00"),
-		Paused:    bytes.HasPrefix(state, []byte(" T")),
+		Paused:    stat.State == "T",
 		OtherUser: otherUser(owner.Sys().(*syscall.Stat_t).Uid),
 	}, true
 }
@@ -45,17 +42,9 @@ func allPIDs() (pids []int, err error) {
 func table() (live []Member) {
 	pids, _ := allPIDs()
 	for _, pid := range pids {
-		stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-		end := bytes.LastIndexByte(stat, ')')
-		fields := strings.Fields(string(stat[end+1:]))
-		if len(fields) < 20 || fields[0] == "Z" {
-			continue
+		if s, exists := StatOf(pid); exists && s.State != "Z" {
+			live = append(live, Member{PID: pid, Parent: s.Parent, Group: s.Group, Name: s.Name, started: s.started})
 		}
-		p := Member{PID: pid, Name: string(stat[bytes.IndexByte(stat, '(')+1 : end])}
-		p.Parent, _ = strconv.Atoi(fields[1])
-		p.Group, _ = strconv.Atoi(fields[2])
-		p.started, _ = strconv.ParseInt(fields[19], 10, 64)
-		live = append(live, p)
 	}
 	return live
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"leasehold/internal/process"
 )
 
 // Exiting reports whether all threads of a process are exiting or have exited. The
@@ -17,16 +19,16 @@ import (
 func Exiting(pid int) bool {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	return !slices.ContainsFunc(threads, func(file string) bool {
-		p, exists := readStat(file)
-		return exists && !p.exiting()
+		p, exists := process.ReadStat(file)
+		return exists && !isExiting(p)
 	})
 }
 
 // Dying reports whether a process has a pending SIGKILL or is exiting for another reason. It checks
 // only the main thread, which in a Go program lives as long as the process.
 func Dying(pid int) bool {
-	p, exists := readStat(fmt.Sprintf("/proc/%d/stat", pid))
-	if !exists || p.exiting() {
+	p, exists := process.StatOf(pid)
+	if !exists || isExiting(p) {
 		return true
 	}
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -36,27 +38,11 @@ func Dying(pid int) bool {
 	return signals&(1<<(unix.SIGKILL-1)) != 0
 }
 
-// stat is the state of a process or thread, see proc_pid_stat(5).
-type stat struct {
-	state  string
-	parent int
-	flags  uint
-}
-
 // flagExiting is PF_EXITING in the kernel's sched.h.
 const flagExiting = 0x4
 
-func (s stat) exiting() bool { return s.state == "Z" || s.state == "X" || s.flags&flagExiting != 0 }
-
-func readStat(file string) (s stat, exists bool) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return s, false
-	}
-	var group, session, terminal, foreground int
-	// The name stands in brackets, and may have brackets itself.
-	_, err = fmt.Sscan(string(text[bytes.LastIndexByte(text, ')')+1:]), &s.state, &s.parent, &group, &session, &terminal, &foreground, &s.flags)
-	return s, err == nil
+func isExiting(s process.Stat) bool {
+	return s.State == "Z" || s.State == "X" || s.Flags&flagExiting != 0
 }
 
 // Descendants returns the children of a process, recursively. A process that has just been orphaned
@@ -97,7 +83,7 @@ func childrenByParent(parent int) (pids []int) {
 	files, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, file := range files {
 		var pid int
-		if p, exists := readStat(file); exists && p.parent == parent {
+		if p, exists := process.ReadStat(file); exists && p.Parent == parent {
 			if _, err := fmt.Sscanf(file, "/proc/%d/stat", &pid); err == nil {
 				pids = append(pids, pid)
 			}

@@ -156,11 +156,8 @@ func hangs(done <-chan struct{}, cpuTime func() time.Duration) bool {
 
 // cpuTimeOf returns the CPU time that a running process has used, or 0 if that is unknown.
 func cpuTimeOf(pid int) time.Duration {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(fields) > 12 {
-		user, _ := strconv.Atoi(fields[11])
-		system, _ := strconv.Atoi(fields[12])
-		return time.Duration(user+system) * 10 * time.Millisecond
+	if stat, ok := process.StatOf(pid); ok {
+		return stat.CPUTime
 	}
 	// macOS has no /proc, and its ps prints minutes and seconds, such as "1:02.50".
 	text, _ := exec.Command("ps", "-o", "time=", "-p", strconv.Itoa(pid)).Output()
