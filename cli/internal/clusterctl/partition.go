@@ -116,11 +116,6 @@ func reason(err error) string {
 	return "it does not respond"
 }
 
-// hasMajority reports whether a majority of the cluster is running on the side of a node.
-func (c *cluster) hasMajority(procs processSet, split partition, node string) bool {
-	return 2*len(procs.running().without(split.opposite(node)...)) > len(c.nodes)
-}
-
 // partitionFlags returns the flags with which a starting node gets its cut. The caller holds the lock.
 func (c *cluster) partitionFlags(node string, flags flagList, split partition) flagList {
 	c.deleteFiles(pendingFile(node))

@@ -79,10 +79,10 @@ func (s survey) canCompareLogs(nodes nodeList) bool {
 func (s survey) majority() int           { return len(s.voters)/2 + 1 }
 func (s survey) runningVoters() nodeList { return s.voters.where(s.procs.running().has) }
 
-// cuts reports whether a node has a fault that cuts its link to a peer. One direction is enough, because
-// every request needs a response.
-func (s survey) cuts(node, peer string) bool {
-	return node != peer && cutsLinkTo(peer, s.statuses[node].Faults)
+// isCut reports whether a fault on either node cuts the link between two nodes. One direction is enough,
+// because every request needs a response.
+func (s survey) isCut(a, b string) bool {
+	return a != b && (cutsLinkTo(b, s.statuses[a].Faults) || cutsLinkTo(a, s.statuses[b].Faults))
 }
 
 func cutsLinkTo(peer string, active []wire.Fault) bool {
@@ -94,9 +94,16 @@ func cutsLinkTo(peer string, active []wire.Fault) bool {
 // connected returns the running voters that can reach a majority, assuming that the unmanaged voters run.
 func (s survey) connected() nodeList {
 	return s.runningVoters().where(func(node string) bool {
-		reached := append(s.runningVoters(), s.unmanaged...).where(func(peer string) bool { return !s.cuts(node, peer) && !s.cuts(peer, node) })
+		reached := append(s.runningVoters(), s.unmanaged...).where(func(peer string) bool { return !s.isCut(node, peer) })
 		return len(reached) >= s.majority()
 	})
+}
+
+// reachesEveryPossibleLeader reports whether a leader can be elected, and a node has a link to that leader
+// whichever voter wins. Such a node can become ready, even if it is not a voter.
+func (s survey) reachesEveryPossibleLeader(node string) bool {
+	candidates := s.connected()
+	return len(candidates) > 0 && !slices.ContainsFunc(candidates, func(voter string) bool { return s.isCut(node, voter) })
 }
 
 // countVoters says how many voters are running, and names the running nodes that do not count.

@@ -80,13 +80,24 @@ func TestNoLeaderAdvice_NamesWhatDecides(t *testing.T) {
 	}
 }
 
-func TestHasMajority_NeedsMoreThanHalfOnTheSideOfTheNode(t *testing.T) {
-	c := cluster{nodes: firstNodes(4)}
-	procs := processSet{"n1": {}, "n2": {}, "n3": {}, "n4": {}}
-	for size, want := range map[int]bool{2: false, 3: true} {
-		split := partition{c.nodes[:size], c.nodes[size:]}
-		if got := c.hasMajority(procs, split, "n1"); got != want {
-			t.Errorf("with the partition %v, hasMajority returns %v for n1, want %v", split, got, want)
+func TestSurvey_FindsTheNodesThatReachEveryPossibleLeader(t *testing.T) {
+	type cuts = map[string]nodeList
+	for name, test := range map[string]struct {
+		cuts cuts
+		want string
+	}{
+		"no link is cut":          {nil, "n1 n2 n3 n4"},
+		"a voter is isolated":     {cuts{"n1": {"n2", "n3", "n4"}}, "n2 n3 n4"},
+		"the nonvoter is cut off": {cuts{"n3": {"n1", "n2"}, "n4": {"n1", "n2"}}, "n1 n2"},
+		"one link is cut":         {cuts{"n1": {"n3"}}, "n2 n4"},
+		"no voter has a majority": {cuts{"n1": {"n2", "n3"}, "n2": {"n3"}}, ""},
+	} {
+		s := survey{procs: processSet{"n1": {}, "n2": {}, "n3": {}, "n4": {}}, statuses: map[string]wire.Status{}, voters: firstNodes(3)}
+		for node, peers := range test.cuts {
+			s.statuses[node] = wire.Status{Faults: []wire.Fault{{Kind: faults.Cut, Direction: faults.Out, Peers: peers}}}
+		}
+		if got := firstNodes(4).where(s.reachesEveryPossibleLeader).String(); got != test.want {
+			t.Errorf("%s: the nodes %q reach every possible leader, want %q", name, got, test.want)
 		}
 	}
 }

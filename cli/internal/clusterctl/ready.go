@@ -3,7 +3,6 @@ package clusterctl
 import (
 	"cmp"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,9 +11,8 @@ import (
 )
 
 // awaitReady waits until the nodes are ready and there is a leader, and reports the result. A node that
-// a partition separates from the majority cannot become ready, and a node with other cut links may not, so
-// such a node only has to respond. In manual mode, there need not be a leader, and a node is ready once it
-// has formed or joined the cluster.
+// may be unable to reach a leader only has to respond. In manual mode, there need not be a leader, and a
+// node is ready once it has formed or joined the cluster.
 func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 	limit := 15 * time.Second
 	isManual := c.is(manual)
@@ -22,33 +20,32 @@ func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 		limit = time.Minute
 		c.notef("waiting for the nodes, which takes several seconds in slow mode")
 	}
-	procs := c.processes()
-	others := survey{statuses: c.statuses(procs.running().without(nodes...))}
-	connected := nodes.where(func(node string) bool {
-		cutsNode := func(peer string) bool { return others.cuts(peer, node) }
-		if slices.ContainsFunc(c.nodes.without(split.opposite(node)...), cutsNode) {
-			return false
-		}
-		return !split.exists() && !isManual || c.hasMajority(procs, split, node)
-	})
 	var (
 		leader, lostData string
 		giveUp           time.Time // set once a node has exited or has lost its data
 	)
 	decided := c.await(limit, func() bool {
 		exited := c.exited()
+		responding := nodes.where(func(node string) bool { return c.probe(node, "/livez") })
+		s := c.survey() // after the probes, so that it has the cuts with which those nodes have started
+		if len(s.voters) == 0 {
+			s.voters = c.nodes // the cluster is still forming
+		}
+		connected := nodes.where(s.reachesEveryPossibleLeader)
 		waiting := nodes.without(exited...).where(func(node string) bool {
 			switch {
+			case !responding.has(node):
+				return true
 			case !connected.has(node):
-				return !c.probe(node, "/livez")
+				return false
 			case isManual:
-				return !c.probe(node, "/livez") || c.statuses(nodeList{node})[node].Waiting != ""
+				return s.statuses[node].Waiting != ""
 			}
 			return !c.probe(node, "/readyz")
 		})
 		lostData = ""
-		for _, status := range c.statuses(waiting) {
-			lostData = cmp.Or(lostData, whyDataIsLost(status))
+		for _, node := range waiting {
+			lostData = cmp.Or(lostData, whyDataIsLost(s.statuses[node]))
 		}
 		if len(exited) == 0 && lostData == "" {
 			if len(waiting) == 0 && len(connected) > 0 && !isManual {
