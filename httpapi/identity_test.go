@@ -107,6 +107,20 @@ func TestMembersHeader_NeedsAKeyAndACurrentNode(t *testing.T) {
 	})
 }
 
+func TestMembersHeader_ReturnsAsSoonAsThereIsALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // No time passes, so the cached members do not expire.
+		backend := newFake()
+		s := newServer(t, backend)
+		for _, leader := range []string{"", "n1"} {
+			backend.members = membersLedBy(leader, 3)
+			got := doWithHeaders(s, "GET", "http://h1:1/v1/leases", "").Header().Get(membersHeader)
+			if want := leader != ""; (got != "") != want {
+				t.Errorf("with the leader %q, the node announces the members %q, want a list: %v", leader, got, want)
+			}
+		}
+	})
+}
+
 // A client replaces its own list with the list of each response, so a list from before a wait would
 // make it forget the nodes that have moved since.
 func TestMembersHeader_IsCurrentAfterAWait(t *testing.T) {
