@@ -100,7 +100,7 @@
 // may be relied on. The lower layer, [API], gets one request to the right server. The lower
 // layer uses no type of the upper layer; it reports what it learns about grants through one
 // interface, which tracker.go implements. orphans.go releases the grants that failed calls leave behind,
-// and lockdelay.go decides which grants must expire instead.
+// and lockdelay.go decides which grants must expire instead. The end of doc.go lists the files of each layer.
 //
 // Start at [Client.Acquire], and follow the request to the network:
 //
@@ -126,3 +126,20 @@
 // waitcheck.go (waits), suspend.go (clocks that jump), and cluster_pin.go and poll.go (other clusters).
 // Before you add code that tests an error, read cause.go.
 package client
+
+// The files of the upper layer (Client and Lease):
+//
+//	acquiring    client.go, acquire.go, acquire_all.go, elect.go, observe.go
+//	holding      lease.go, state.go, status.go, deadline.go, suspend.go
+//	renewing     renewer.go, renewal_batch.go, refresh.go
+//	cleaning up  tracker.go, orphans.go, lockdelay.go
+//
+// The files of the lower layer (API):
+//
+//	calls        api.go, api_acquire.go, calls.go, admin.go, watch.go, event_stream.go, ending.go
+//	attempts     request.go, retry.go, hedge.go, send.go, response.go, batch.go, longwait.go, waitcheck.go
+//	servers      servers.go, members.go, spares.go, gateway.go, cluster_pin.go, poll.go
+//	connections  dialer.go, resolver.go, connlimit.go
+//
+// Both layers use config.go, errors.go, cause.go and slots.go. A few helper methods of API are in
+// renewal_batch.go and refresh.go.
