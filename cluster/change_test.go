@@ -175,7 +175,7 @@ func TestMember_WithoutALevel_IsRefusedUntilItIsUpgraded(t *testing.T) {
 		c.Stop("n2")
 		c.Add("n4")
 		n4 := c.Start("n4")
-		c.Until("n4 names the upgrade step", func() bool { return strings.Contains(n4.Status().Waiting, "stop all nodes and upgrade") })
+		c.Until("n4 names the upgrade step", func() bool { return strings.HasSuffix(n4.Status().Waiting, "stop all nodes and upgrade them together") })
 
 		c.Stop("n3")
 		isOld = false
