@@ -120,7 +120,8 @@ func readLines(ctx context.Context, file string) (lines []timeline.Line, err err
 		if err == nil && (l.Event == "" || l.Holder == "" || l.Token == 0) {
 			err = errors.New("the event, holder or token is missing")
 		}
-		if err != nil && i == len(all)-1 && len(lines) > 0 {
+		mayBeTruncated := i == len(all)-1 && one[0] == '{'
+		if err != nil && mayBeTruncated && len(lines) > 0 {
 			break
 		}
 		if err != nil {

@@ -51,6 +51,7 @@ func TestTimeline_WritesEachFormat(t *testing.T) {
 func TestTimeline_ExplainsInvalidInput(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a")
 	quoted := strconv.Quote(file)
+	const held = `{"event":"held","name":"x","holder":"a","token":4,"at":"2026-12-17T06:02:08.356Z","clock_ms":1}`
 	for _, tt := range []struct {
 		lines  string
 		args   string
@@ -65,7 +66,9 @@ func TestTimeline_ExplainsInvalidInput(t *testing.T) {
 		{"\ufeff{}\n{}\n", quoted, exitError, "the event, holder or token is missing"},
 		{"", strconv.Quote(file + ".not"), exitError, "no such file"},
 		{"", "--name a//b " + quoted, exitUsage, "--name: "},
-		{`{"event":"held","name":"x","holder":"a","token":4,"at":"2026-12-17T06:02:08.356Z","clock_ms":1}`, quoted, exitUnavailable, ""},
+		{held, quoted, exitUnavailable, ""},
+		{held + "\n" + held[:20], quoted, exitUnavailable, ""},
+		{fromPowerShell(held) + held + "\n", quoted, exitError, "line 2 is not output"},
 	} {
 		if err := os.WriteFile(file, []byte(tt.lines), 0o666); err != nil {
 			t.Fatal(err)

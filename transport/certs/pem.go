@@ -156,9 +156,9 @@ func splitLines(text []byte) ([]string, error) {
 	text = textfile.Decode(text)
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "").Replace(string(text)), "\n")
 	for i, line := range lines {
-		// In the wrong encoding, the dashes of a BEGIN line contain one of these characters. Without this
-		// check, that block would be ignored like a comment.
-		if strings.ContainsAny(line, "\x00\u2d2d") {
+		// The dashes of a BEGIN line turn into these characters if they are read in the wrong encoding, or
+		// one byte late. Without this check, that block would be ignored like a comment.
+		if strings.ContainsAny(line, "\x00\u2d2d\u2d00") {
 			return nil, fmt.Errorf("line %d is binary, or mixes UTF-8 and UTF-16; save the whole file as PEM in UTF-8", i+1)
 		}
 		lines[i] = strings.TrimSpace(line)

@@ -64,6 +64,7 @@ func TestPEM_ErrorsNameTheCause(t *testing.T) {
 	for _, c := range []struct{ cert, key, ca, want string }{
 		{cert, key, ca + utf16(ca), "mixes UTF-8 and UTF-16"},
 		{cert, key, utf16(ca) + ca, "mixes UTF-8 and UTF-16"},
+		{cert, key, utf16(ca) + "\n" + utf16(ca), "mixes UTF-8 and UTF-16"},
 		{cert, key, string(der.Bytes), "CA: the file is binary (DER"},
 		{cert, key, "\n" + lines[0] + "?" + strings.Join(lines[1:], "") + ca, "CA: line 2: the PEM block that begins here is damaged"},
 		{cert, key, lines[0] + lines[1] + ca, "CA: line 1: the PEM block that begins here is damaged"},
