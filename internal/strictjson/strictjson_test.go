@@ -102,6 +102,7 @@ func TestReadObject_Refuses(t *testing.T) {
 		`{holder:"a"}`:                "body is not valid JSON at byte 1: expected a field name in double quotes",
 		`{name:"a"}`:                  "body is not valid JSON at byte 2: expected a field name in double quotes",
 		`{{"name":"a"}}`:              "body is not valid JSON at byte 1: expected a field name in double quotes",
+		`{"count":}`:                  "count is not valid JSON at byte 9: expected a value",
 		`{"name":node1}`:              "name is not valid JSON at byte 9: expected a value",
 		`{"on":True}`:                 "on is not valid JSON at byte 6: expected a value",
 		`{"name":"C:\users"}`:         "name is not valid JSON at byte 11: invalid escape sequence; double a backslash",

@@ -19,7 +19,7 @@ func (r *Reader) syntax(err error) error {
 // grammar of JSON. Package jsontext has no error values for these mistakes.
 func (r *Reader) explain(message string) string {
 	has := func(part string) bool { return strings.Contains(message, part) }
-	startsNoValue := has("at start of value") || has("in literal")
+	startsNoValue := has("at start of value") || has("missing value") || has("in literal") || has("in number")
 	switch {
 	case has("unexpected EOF"):
 		return "the text is cut off, or a closing quote, bracket or brace is missing"
@@ -36,7 +36,7 @@ func (r *Reader) explain(message string) string {
 	case has("at start of string"), has("name must be a string"), startsNoValue && r.expectsName():
 		return "expected a field name in double quotes"
 	case startsNoValue:
-		return "expected a value, such as a number or a string in double quotes"
+		return "expected a value"
 	}
 	return message
 }
