@@ -359,6 +359,8 @@ func keepWriting(leader *cluster.Node) (stop func()) {
 	return func() { stopped.Store(true); writes.Wait() }
 }
 
+// The leader withdraws after three late batches. The first batch has one entry. Each later batch can take
+// two writes, because Raft may begin to store its first entries before the proposer has submitted the rest.
 func TestLeader_WithSlowDisk_StepsDown(t *testing.T) {
 	for _, flush := range []time.Duration{1500 * time.Millisecond, 2 * time.Second, 9 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
@@ -371,8 +373,8 @@ func TestLeader_WithSlowDisk_StepsDown(t *testing.T) {
 			defer keepWriting(n1)()
 			time.Sleep(2 * flush)
 			next := c.Leader("n2", "n3")
-			if took := time.Since(began); took > 4*flush+cluster.DefaultConfig().FailoverBound() {
-				t.Errorf("with writes of %v, another node served after %v, want at most four writes plus the failover bound", flush, took)
+			if took := time.Since(began); took > 5*flush+cluster.DefaultConfig().FailoverBound() {
+				t.Errorf("with writes of %v, another node served after %v, want at most five writes plus the failover bound", flush, took)
 			}
 			mustRenew(t, next, "job", g)
 			mustKeepLeadingFor(t, next, 20*time.Second)
