@@ -65,16 +65,17 @@ export class Cluster {
   /** Makes attempts at one server after the other, as long as they end with a Failure. */
   async retry<T>(call: Call, attempt: Attempt<T>): Promise<T> {
     const calledAt = now();
-    await waitFor(Promise.any(this.resolver.firstLookups), call.signal, call.until);
+    const { hasAddresses, firstLookups } = this.resolver;
+    if (!hasAddresses) await waitFor(Promise.any(firstLookups), call.signal, call.until);
     if (now() >= call.until) throw this.#outage(call, []);
     call.until += now() - calledAt; // a redirect may need a second slow lookup
-    using scope = new Scope([call.signal], call.until);
-    const ended = () => scope.signal.aborted || now() >= call.until;
+    const { signal, until } = call;
+    const ended = () => signal.aborted || now() >= until;
     const failures = new Map<string, Failure>(); // the latest for each server in the order
     let reportAt = now() + REPORT_INTERVAL_MS;
 
     for (let round = 0; !ended(); round++) {
-      if (this.pin.needsVote) await waitFor(this.pin.vote(), scope.signal);
+      if (this.pin.needsVote) await waitFor(this.pin.vote(), signal, until);
       let pause = backoff(round);
       // A redirect may lead to a server before its turn. If that server is paused, a second attempt
       // would cost a waiter its position.
@@ -97,13 +98,11 @@ export class Cluster {
         // An attempt that lasted this long was waiting at a healthy server, so the outage is new.
         if (now() - begun > REPORT_INTERVAL_MS) [round, reportAt] = [0, now() + REPORT_INTERVAL_MS];
       }
-      if (call.renewal) break;
-      if (now() >= reportAt && !ended()) {
-        call.onOutage?.(this.#outage(call, [...failures.values()]));
-      }
-      await waitFor(undefined, scope.signal, now() + pause);
+      if (call.renewal || ended()) break;
+      if (now() >= reportAt) call.onOutage?.(this.#outage(call, [...failures.values()]));
+      await waitFor(undefined, signal, Math.min(now() + pause, until));
     }
-    call.signal.throwIfAborted();
+    signal.throwIfAborted();
     throw this.#outage(call, [...failures.values()]);
   }
 

@@ -87,15 +87,13 @@ export class Finder {
     }
   }
 
-  /** Reports who leads, again and again, from `lateMs` on. It rejects when the signal aborts. */
+  /** Reports who leads, again and again, while an attempt is late. It rejects at the abort. */
   async askWhileLate(
     server: string,
-    lateMs: number,
+    begun: number,
     signal: AbortSignal,
     onAnswer: (leader: Leader, reachable: string) => void,
   ): Promise<never> {
-    const begun = now();
-    await sleep(lateMs, signal);
     this.transport.closeIdleIfSilent(server, begun);
     try {
       for (;;) {

@@ -203,6 +203,7 @@ const abortActions = new WeakMap<AbortSignal, Set<() => void>>();
 
 function runAbortActions(this: AbortSignal): void {
   abortActions.get(this)?.forEach((run) => run());
+  abortActions.delete(this); // otherwise only a full garbage collection would free the actions
 }
 
 /** Calls `action` when the signal aborts or if it has aborted. The result cancels this. */
@@ -245,7 +246,7 @@ export class Scope extends AbortController {
 
   [Symbol.dispose](): void {
     for (const cleanup of this.#cleanups) cleanup();
-    this.abort(FINISHED);
+    super.abort(FINISHED); // a CallScope need not wrap this reason
   }
 }
 
@@ -278,12 +279,12 @@ export async function waitFor(
   signal: AbortSignal,
   until = Infinity,
 ): Promise<void> {
-  using scope = new Scope([signal], until);
-  await new Promise<void>((resolve) => {
-    const done = () => resolve();
-    onAbort(scope.signal, done);
-    promise?.then(done, done);
-  });
+  const { promise: ended, resolve } = Promise.withResolvers<undefined>();
+  const end = () => resolve(undefined);
+  const cleanups = [onAbort(signal, end), at(until, end)];
+  promise?.then(end, end);
+  await ended;
+  for (const cleanup of cleanups) cleanup();
 }
 
 /** Waits for a duration, or rejects with the reason of the signal. */
