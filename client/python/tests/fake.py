@@ -49,6 +49,7 @@ def on_fake_clock(test):
         await test(world, **arguments)
         await world.session.close()
         assert not errors
+        assert not world.session._renewer._timers  # an ended grant must not stay in memory
         assert asyncio.all_tasks() == {asyncio.current_task()}
 
     @functools.wraps(test)

@@ -216,6 +216,7 @@ class Search:
         self._exchange = exchange or (lambda attempt: cluster.link.exchange(attempt.url, request))
         self._open: dict[asyncio.Task[Response], Attempt] = {}  # the oldest first
         self._ended: asyncio.Queue[asyncio.Task[Response]] = asyncio.Queue()
+        self._helpers: list[asyncio.Task[None]] = []  # the tasks that start further attempts
         self._tried: set[str] = set()  # in this round
         self._earlier: set[asyncio.Task[Response]] = set()  # the attempts from before this wave
         self._deferring: set[str] = set()  # servers that have redirected to where this wave already waits
@@ -247,9 +248,11 @@ class Search:
     async def _race(self, first: str) -> Response | None:
         """Return the first response of an attempt or of those that join it, or None if all fail or are doubted."""
         self._start(first)
-        self._helpers = [self._cluster.tasks.spawn(self._supervise())]
+        late_after = min(LATE_AFTER, (self._deadline - now()) / 4, self._request.patience())
+        loop, spawn = asyncio.get_running_loop(), self._cluster.tasks.spawn
+        self._late = loop.call_later(late_after, lambda: self._helpers.append(spawn(self._supervise(late_after))))
         if self._request.patience() < math.inf:
-            self._helpers.append(self._cluster.tasks.spawn(self._repeat()))
+            self._helpers.append(spawn(self._repeat()))
         while not all(attempt.doubted for attempt in self._open.values()):
             task = await self._ended.get()
             server = self._open.pop(task).url.server
@@ -262,15 +265,20 @@ class Search:
                 self._servers.demote(server)
                 self._servers.probe_spares(self._request.patience())
                 self._note(server, str(failure))
-        for helper in self._helpers:
-            discard(helper)
+        self._end_helpers()
         return None
 
     def end_others(self) -> None:
         """End all attempts except the current task. An attempt calls this before it consumes a stream."""
-        for task in (*self._helpers, *self._open):
+        self._end_helpers()
+        for task in self._open:
             if task is not asyncio.current_task():
                 discard(task)
+
+    def _end_helpers(self) -> None:
+        self._late.cancel()
+        while self._helpers:
+            discard(self._helpers.pop())
 
     def _start(self, server: str, failure: Failure | None = None) -> None:
         attempt = Attempt(URL(server, self._request.path), now(), self._start)
@@ -324,10 +332,9 @@ class Search:
                 attempt.since = now() + min(retry.pause, self._request.patience())
                 await asyncio.sleep(attempt.since - now())
 
-    async def _supervise(self) -> None:
+    async def _supervise(self, late_after: float) -> None:
         """Start further attempts while the newest attempt is late."""
         cluster = self._cluster
-        late_after = min(LATE_AFTER, (self._deadline - now()) / 4, self._request.patience())
         while running := [task for task in self._open if not (task.done() or self._open[task].doubted)]:
             attempt = self._open[running[-1]]
             server, since = attempt.url.server, attempt.since

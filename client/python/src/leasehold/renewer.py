@@ -78,7 +78,6 @@ class Renewer:
     def add(self, grant: Grant) -> None:
         """Renew a grant until it ends."""
         self.schedule(grant)
-        grant.listen(partial(post, asyncio.get_running_loop(), partial(self._cancel_timers, grant)))
         if self._follower is None or self._follower.done():
             self._follower = self._cluster.tasks.spawn(self._follow_wall_clock())
 
@@ -96,13 +95,14 @@ class Renewer:
                 if grant in self._timers and _due(grant) <= now():  # the next gain could cancel a timer before it runs
                     self._on_due(grant)
 
-    def _cancel_timers(self, grant: Grant) -> None:
+    def remove(self, grant: Grant) -> None:
+        """Cancel the timers of a grant."""
         for timer in self._timers.pop(grant, []):
             timer.cancel()
 
     def schedule(self, grant: Grant, pause: float = 0.5) -> None:
         """Set the timers of a grant according to its latest confirmation. An overdue grant waits for at most pause."""
-        self._cancel_timers(grant)
+        self.remove(grant)
         if grant.ended():
             return
         due = max(_due(grant), now() + min(_grid(grant), pause))

@@ -13,6 +13,7 @@ import ssl
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any, NamedTuple, cast
 from urllib.parse import urlsplit
 
@@ -43,11 +44,17 @@ class Incoming:
     chunks: AsyncIterator[bytes]
 
 
-class Connection(asyncio.Protocol):
+@lru_cache(64)  # h11 validates every field, but most requests have the same head as an earlier request
+def _head(method: str, target: str, fields: tuple[tuple[str, str], ...]) -> h11.Request:
+    return h11.Request(method=method, target=target, headers=list(fields))
+
+
+class Connection(asyncio.BufferedProtocol):
     """A connection to one server, which serves one request at a time."""
 
-    def __init__(self, server: str) -> None:
+    def __init__(self, server: str, buffer: memoryview) -> None:
         self.server = server
+        self._buffer = buffer
         self.socket: socket.socket | None = None
         self.sockets: list[socket.socket] = []  # one for each address that was dialed
         self.idle_since = 0.0
@@ -87,13 +94,16 @@ class Connection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._stream = cast(asyncio.Transport, transport)
 
-    def data_received(self, data: bytes) -> None:
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
         assert self._stream is not None
         if self._http.our_state is h11.IDLE:  # the data belongs to no request
             self._stream.abort()
             return
-        self._http.receive_data(data)
-        self._unread += len(data)
+        self._http.receive_data(bytes(self._buffer[:nbytes]))
+        self._unread += nbytes
         if self._unread > MAX_UNREAD:
             self._stream.pause_reading()
         self._changed.set()
@@ -109,15 +119,15 @@ class Connection(asyncio.Protocol):
         fields = {"Host": urlsplit(self.server).netloc, **headers}
         if body is not None:
             fields["Content-Length"] = str(len(body))
-        head = h11.Request(method="GET" if body is None else "POST", target=target, headers=list(fields.items()))
+        head = _head("GET" if body is None else "POST", target, tuple(fields.items()))
         data = b"".join(self._http.send(event) or b"" for event in (head, h11.Data(body or b""), h11.EndOfMessage()))
         on_send()
         self._stream.write(data)
         while not isinstance(response := await self._next_event(), h11.Response):
             pass  # an informational response
         received: dict[str, str] = {}
-        for raw_name, raw_value in response.headers:
-            name, value = raw_name.decode(), raw_value.decode("latin-1")
+        for raw_name, raw_value in response.headers.raw_items():
+            name, value = raw_name.decode().lower(), raw_value.decode("latin-1")
             received[name] = f"{received[name]}, {value}" if name in received else value
         return Incoming(response.status_code, received, self)
 
@@ -181,6 +191,8 @@ class Transport:
         self._config = config
         self._all: set[Connection] = set()
         self._idle: list[Connection] = []
+        # Each read is copied out immediately. Without this buffer, asyncio would map new memory for every read.
+        self._buffer = memoryview(bytearray(MAX_UNREAD))
 
     @asynccontextmanager
     async def open(
@@ -213,7 +225,7 @@ class Transport:
                 if connection.is_fresh():
                     return connection
                 self._close(connection)
-        self._all.add(connection := Connection(server))
+        self._all.add(connection := Connection(server, self._buffer))
         return connection
 
     def close_idle(self, server: str) -> None:
