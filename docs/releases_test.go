@@ -20,9 +20,8 @@ func TestPages_NameOnlyLastRelease(t *testing.T) {
 	for page, text := range texts(t, ".md") {
 		name := filepath.Base(page)
 		for _, release := range older {
-			identifiesMeasurement := name == "PERFORMANCE.md"
 			identifiesStoredFormat := name == "recovery.md" && release == "ff365442"
-			if strings.Contains(text, release) && !identifiesMeasurement && !identifiesStoredFormat {
+			if strings.Contains(text, release) && !identifiesStoredFormat {
 				t.Errorf("%s names the release %s, want only the last release, %s", page, release, last)
 			}
 		}
