@@ -65,8 +65,8 @@ export class Cluster {
   /** Makes attempts at one server after the other, as long as they end with a Failure. */
   async retry<T>(call: Call, attempt: Attempt<T>): Promise<T> {
     const calledAt = now();
-    const { hasAddresses, firstLookups } = this.resolver;
-    if (!hasAddresses) await waitFor(Promise.any(firstLookups), call.signal, call.until);
+    // This also lets the caller's code finish, which may block or abort, before a request is made.
+    await waitFor(Promise.any(this.resolver.firstLookups), call.signal, call.until);
     if (now() >= call.until) throw this.#outage(call, []);
     call.until += now() - calledAt; // a redirect may need a second slow lookup
     const { signal, until } = call;

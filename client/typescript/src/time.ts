@@ -203,7 +203,7 @@ const abortActions = new WeakMap<AbortSignal, Set<() => void>>();
 
 function runAbortActions(this: AbortSignal): void {
   abortActions.get(this)?.forEach((run) => run());
-  abortActions.delete(this); // otherwise only a full garbage collection would free the actions
+  if (this.aborted) abortActions.delete(this); // otherwise only a full garbage collection frees it
 }
 
 /** Calls `action` when the signal aborts or if it has aborted. The result cancels this. */

@@ -32,7 +32,7 @@ function median(values: number[]): number {
 }
 
 const held = Number(process.argv[2] ?? 0);
-if (!Number.isInteger(held)) throw new Error("the argument must be a number of leases");
+if (!Number.isInteger(held) || held < 0) throw new Error("the argument must be a number of leases");
 for (let i = 0; i < held; i++) await client.acquire(`${prefix}/held/${i}`);
 
 for (const callers of CALLERS) {
