@@ -76,7 +76,7 @@ class Renewer:
         self._follower: asyncio.Task[None] | None = None
 
     def add(self, grant: Grant) -> None:
-        """Renew a grant until it ends."""
+        """Renew a grant until it ends. The caller must then call `remove`."""
         self.schedule(grant)
         if self._follower is None or self._follower.done():
             self._follower = self._cluster.tasks.spawn(self._follow_wall_clock())

@@ -54,7 +54,7 @@ class Session:
         grant.check()
         self.holdings.add(grant)
         self._renewer.add(grant)
-        grant.listen(partial(self._on_end, asyncio.get_running_loop(), grant))
+        grant.listen(partial(post, asyncio.get_running_loop(), partial(self._on_end, grant)))
 
     def abandon(self, request_id: str, name: str) -> None:
         """Remember a request, so that the next acquire of its name releases its grant instead of waiting for it."""
@@ -62,17 +62,13 @@ class Session:
         if len(self.abandoned) > MAX_ABANDONED:
             del self.abandoned[next(iter(self.abandoned))]
 
-    def _on_end(self, loop: asyncio.AbstractEventLoop, grant: Grant) -> None:
-        """This runs on any thread. A release need not wake the loop thread, because `start_release` follows it."""
-        if (end := grant.ended()) and end.state is State.LOST:
-            post(loop, partial(self._on_loss, grant, end))
-
-    def _on_loss(self, grant: Grant, end: End) -> None:
+    def _on_end(self, grant: Grant) -> None:
         self._renewer.remove(grant)
-        self.holdings.forget(grant)
-        if not grant.in_use():
-            self.blocks.pop(grant, None)
-        self.warn(str(grant.error(end)))
+        if (end := grant.ended()) and end.state is State.LOST:
+            self.holdings.forget(grant)
+            if not grant.in_use():
+                self.blocks.pop(grant, None)
+            self.warn(str(grant.error(end)))
 
     def renewal(self, grant_name: str, token: int, **changes: Any) -> Request:
         """Return a request that renews one grant."""
@@ -121,7 +117,6 @@ class Session:
         """End grants locally, and release them in the background. Each is released only once."""
         for grant in grants:
             grant.end(RELEASED)
-            self._renewer.remove(grant)
             self.holdings.forget(grant)
             self.blocks.pop(grant, None)
             self._block_ended.set()

@@ -49,12 +49,11 @@ def _head(method: str, target: str, fields: tuple[tuple[str, str], ...]) -> h11.
     return h11.Request(method=method, target=target, headers=list(fields))
 
 
-class Connection(asyncio.BufferedProtocol):
+class Connection(asyncio.Protocol):
     """A connection to one server, which serves one request at a time."""
 
-    def __init__(self, server: str, buffer: memoryview) -> None:
+    def __init__(self, server: str) -> None:
         self.server = server
-        self._buffer = buffer
         self.socket: socket.socket | None = None
         self.sockets: list[socket.socket] = []  # one for each address that was dialed
         self.idle_since = 0.0
@@ -94,16 +93,13 @@ class Connection(asyncio.BufferedProtocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._stream = cast(asyncio.Transport, transport)
 
-    def get_buffer(self, sizehint: int) -> memoryview:
-        return self._buffer
-
-    def buffer_updated(self, nbytes: int) -> None:
+    def data_received(self, data: bytes) -> None:
         assert self._stream is not None
         if self._http.our_state is h11.IDLE:  # the data belongs to no request
             self._stream.abort()
             return
-        self._http.receive_data(bytes(self._buffer[:nbytes]))
-        self._unread += nbytes
+        self._http.receive_data(data)
+        self._unread += len(data)
         if self._unread > MAX_UNREAD:
             self._stream.pause_reading()
         self._changed.set()
@@ -191,8 +187,6 @@ class Transport:
         self._config = config
         self._all: set[Connection] = set()
         self._idle: list[Connection] = []
-        # Each read is copied out immediately. Without this buffer, asyncio would map new memory for every read.
-        self._buffer = memoryview(bytearray(MAX_UNREAD))
 
     @asynccontextmanager
     async def open(
@@ -225,7 +219,7 @@ class Transport:
                 if connection.is_fresh():
                     return connection
                 self._close(connection)
-        self._all.add(connection := Connection(server, self._buffer))
+        self._all.add(connection := Connection(server))
         return connection
 
     def close_idle(self, server: str) -> None:
@@ -250,6 +244,7 @@ class Transport:
 
     def close(self) -> None:
         """Close all connections."""
+        _head.cache_clear()  # the heads contain the key
         self._idle.clear()
         while self._all:
             self._all.pop().close()
