@@ -75,6 +75,7 @@ func TestPlayground_TourWaitsForAnEarlierStep(t *testing.T) {
 	p.clickIn("#tour", "Edit")
 	p.waitFor("document.activeElement.matches('textarea')")
 	p.press("; sleep 9999\r")
+	p.waitForText("#terminal .output", "alice has token") // From now on, Stop interrupts only the sleep.
 	p.waitForText(".commands", "Running")
 	p.clickIn("#tour", "Next")
 	p.waitForText("#tour .warning", "Step 3, “Find the token”, comes first.")
