@@ -217,8 +217,8 @@ func TestFormation_OneMistake_StopsOnlyThatNode(t *testing.T) {
 		"--join of that group":         {mistake: command{id: "n2", address: "a2:1", join: "b1:1"}, says: isTaken, othersSay: "was started without --cluster"},
 
 		"old directory":                 {mistake: withList(ourList), oldList: ourList, says: startOver, othersSay: startOver},
-		"old directory of another list": {mistake: withList(ourList), oldList: "n1=x1:1,n2=a2:1,n3=x3:1", says: "--cluster is ignored", othersSay: "n2 was started with an old data directory"},
-		"old directory of one node":     {mistake: withList(ourList), oldList: "n2=a2:1", says: "--cluster is ignored", othersSay: "n2 was started with an old data directory"},
+		"old directory of another list": {mistake: withList(ourList), oldList: "n1=x1:1,n2=a2:1,n3=x3:1", says: "although --cluster names other nodes", othersSay: "n2 was started with an old data directory"},
+		"old directory of one node":     {mistake: withList(ourList), oldList: "n2=a2:1", says: "although --cluster names other nodes", othersSay: "n2 was started with an old data directory"},
 		"old directory of another ID":   {mistake: withList(ourList), oldList: "n1=a2:1", says: "belongs to node n1, but this node is n2; correct --id or --data"},
 	} {
 		for _, startsFirst := range []bool{true, false} {

@@ -129,6 +129,11 @@ func (m *Manager) move(ctx context.Context) error {
 			return n.Err()
 		}
 		if onlyVoter {
+			for _, s := range m.takenBy(m.serversAtStart, m.Introduce(old)) {
+				if m.respondsNow(ctx, s) {
+					return fmt.Errorf("%s is the address of the member %s. That member is running, so correct --address", n.Address, replica.NodeID(s.ID))
+				}
+			}
 			return save(old.Incarnation, old.JoinedAt, 0) // PlanAutomaticChange updates the configuration.
 		}
 		admitted, waiting, err := m.requestAdmission(ctx, addresses)

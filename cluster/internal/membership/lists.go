@@ -65,11 +65,11 @@ func (m *Manager) describeUnlisted(r probeResponse) string {
 	return found + ", and a node at that address once expected this node as a member. If no earlier cluster still expects this node, restart it on an empty data directory, which loses no leases; otherwise it needs --join"
 }
 
-// warnIfListIsIgnored logs a warning if --cluster names another cluster than this node's data does.
-func (m *Manager) warnIfListIsIgnored() {
+// warnIfListDiffers logs a warning if --cluster names another cluster than this node's data does.
+func (m *Manager) warnIfListDiffers() {
 	me := m.Introduce(m.node.Identity())
 	if len(m.cfg.Founders) > 0 && me.Formed && !m.isListed(m.listedAddresses(nil), me) {
-		m.node.Log.Warn("--cluster is ignored, because it does not name the members in this node's data directory; either the list is outdated or spelled differently, or the directory is left over from another cluster",
+		m.node.Log.Warn("this node keeps the members in its data directory, although --cluster names other nodes; either an address has changed or is spelled differently, or the directory is left over from another cluster",
 			"members", strings.Join(me.Members, ","))
 	}
 }

@@ -18,7 +18,8 @@ import (
 //	voters now   ready nonvoters   result
 //	2 or 4       1                 3 or 5 voters
 //	1 or 3       2                 3 or 5 voters; the two are promoted one right after the other
-//	1, 3 or 5    1                 no change; the nonvoter replaces the next voter that is removed
+//	3 or 5       1                 no change; the nonvoter replaces the next voter that is removed
+//	1            1                 no change; the only voter cannot be removed
 //
 // In the second row, the majority grows, so the nonvoters must have kept up with the log for a while.
 // In the first row, the majority keeps its size, so a voter that is behind is better than none.
@@ -78,7 +79,7 @@ func (m *Manager) AwaitsVote() bool {
 }
 
 // planMove returns the change that gives the only voter another address. If a nonvoter has that
-// address, the change removes the nonvoter instead, and the move comes next.
+// address, move has found it silent. The change then removes the nonvoter instead, and the move comes next.
 func planMove(servers []raft.Server, member raft.Server, address string) *Change {
 	for _, other := range servers {
 		if string(other.Address) == address && other.Suffrage != raft.Voter {
@@ -92,15 +93,19 @@ func planMove(servers []raft.Server, member raft.Server, address string) *Change
 // WhyNotVoter explains, from the leader's point of view, why a nonvoter has not been promoted.
 func (m *Manager) WhyNotVoter(s raft.Server) string {
 	n, id := m.node, replica.NodeID(s.ID)
-	behind := m.cfg.Contact(id).Behind
+	behind, voters := m.cfg.Contact(id).Behind, len(replica.VotersOf(n.Servers()))
 	next, _ := m.PlanAutomaticChange(n.Servers())
 	switch {
 	case !m.cfg.Responds(id):
 		return "does not respond"
 	case behind > 0:
 		return fmt.Sprintf("is catching up, %d entries behind", behind)
-	case !m.isReady(s, len(replica.VotersOf(n.Servers()))), next != nil && slices.Contains(next.Needs, s):
+	case !m.isReady(s, voters), next != nil && slices.Contains(next.Needs, s):
 		return "has caught up, and becomes a voter in a moment if one is needed"
+	case voters == 1:
+		return "becomes a voter once a third node has joined and caught up"
+	case voters > maxVoters:
+		return "becomes a voter only when fewer than five voters remain"
 	}
 	return "replaces the next voter that is removed"
 }
