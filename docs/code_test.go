@@ -30,7 +30,7 @@ var pages = map[string]string{
 		func serve(context.Context, uint64) error`,
 	"use/fencing.md": `
 		import ("context"; "database/sql"; "leasehold/fence"; "net/http"; "leasehold/httpapi/wire")
-		var (ctx context.Context; db *sql.DB; mux *http.ServeMux; grant wire.Grant; value string; day any; token uint64)
+		var (ctx context.Context; db *sql.DB; mux *http.ServeMux; grant wire.Grant; dataDir, value string; day any; token uint64)
 		var (guard *fence.Guard; getDocument, putDocument http.Handler)
 		func revise(string) string
 		func work(int64) string
@@ -39,7 +39,7 @@ var pages = map[string]string{
 
 // imported are the packages that a block may use without an import.
 var imported = []string{
-	"context", "crypto/tls", "crypto/x509", "database/sql", "errors", "log", "net/http", "os", "os/signal", "syscall", "testing", "testing/synctest", "time",
+	"context", "crypto/tls", "crypto/x509", "database/sql", "errors", "log", "net/http", "os", "os/signal", "path/filepath", "syscall", "testing", "testing/synctest", "time",
 	"leasehold/client", "leasehold/client/clienttest", "leasehold/examples/nodes", "leasehold/fence", "leasehold/fence/sqlfence", "leasehold/httpapi/wire",
 }
 

@@ -19,15 +19,19 @@ var errLocked = errors.New("another guard is using the directory; stop its proce
 // fileName matches the files that may be in a directory of marks. The last two forms belong to the system.
 var fileName = regexp.MustCompile(`^([0-9a-f]{64}(\.new)?|lock|lost\+found|\..*)$`)
 
-// OpenGuard returns a guard that stores its marks in a directory, which it creates if necessary. The
-// directory must last as long as the data. OpenGuard refuses a directory that contains other files, because
-// they could be marks in another format, or data that a client can overwrite.
+// OpenGuard returns a guard that stores its marks in a directory, which it creates if necessary. Put it
+// inside the directory of the data, so that the data is never found without its marks, and where no
+// resource's name leads. OpenGuard refuses a directory that contains other files, because they could be
+// marks in another format, or data that a client can overwrite.
 //
 // The guard locks the directory until [Guard.Close] is called or the process ends, even by a crash. In the
 // meantime, OpenGuard fails for that directory, because only one guard may use a set of marks.
 //
 // Each mark is a small file that contains the token in decimal, and that is never deleted. The name of the
 // file is the SHA-256 hash of the resource's name, so a resource can have any name on any file system.
+//
+// To switch from your own LoadMark and SaveMark, use a new directory. Before the service accepts requests,
+// pass each existing mark to [Guard.Check], and ignore [ErrStale].
 func OpenGuard(dir string) (*Guard, error) {
 	d, err := openDirectory(dir)
 	if err != nil {

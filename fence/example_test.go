@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 
 	"leasehold/fence"
 )
@@ -53,13 +54,13 @@ func ExampleGuard() {
 // the handler instead of the ServeMux, because PathValue works only after the ServeMux has matched the
 // request.
 func ExampleMiddleware() {
-	dir, err := os.MkdirTemp("", "marks") // a real service uses a permanent directory
+	dataDir, err := os.MkdirTemp("", "data") // a real service uses a permanent directory
 	if err != nil {
 		panic(err)
 	}
-	defer os.RemoveAll(dir)
+	defer os.RemoveAll(dataDir)
 	start := func() (http.Handler, *fence.Guard) {
-		guard, err := fence.OpenGuard(dir)
+		guard, err := fence.OpenGuard(filepath.Join(dataDir, "marks")) // the marks stay with the data
 		if err != nil {
 			panic(err)
 		}
@@ -71,7 +72,8 @@ func ExampleMiddleware() {
 			panic(err)
 		}
 		document := fenced(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			// Read or write the document here.
+			// Read or write the document here. Open it through an os.Root for dataDir/documents,
+			// so that a name such as "../marks/lock" cannot reach the marks.
 		}))
 		mux := http.NewServeMux()
 		mux.Handle("GET /documents/{name}", document)

@@ -28,7 +28,8 @@ type Guard struct {
 	LoadMark func(resource string) (uint64, error)
 	// SaveMark replaces the stored token of a resource atomically, and returns nil only when the token
 	// is durable. It must have no effect after it has returned. The guard calls LoadMark and SaveMark
-	// before it accepts a new token, and never concurrently for one resource.
+	// before it accepts a new token, and never concurrently for one resource. A client may choose the
+	// resource's name, so that name must not lead to the mark of another resource, or to any other file.
 	SaveMark func(resource string, token uint64) error
 	// InMemory declares that the data is lost when the process exits, so the marks may be lost too.
 	InMemory bool
