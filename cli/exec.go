@@ -147,7 +147,7 @@ func (p *program) exec(c *urfave.Context, f *runFlags) error {
 // runJob runs a command under a lease. It reports any processes that had to be cut off, and a grant
 // that the release will leave to expire.
 func (p *program) runJob(l *client.Lease, command []string, f *runFlags) (supervise.Result, error) {
-	result, err := supervise.RunWithGrace(l, p.signals, command, f.grace.duration())
+	result, err := supervise.Run(l, p.signals, command, f.grace.duration())
 	if result.CutOff != "" {
 		plain.Fprintf(p.stderr, "leasehold: %s\n", result.CutOff)
 	}

@@ -11,22 +11,17 @@ import (
 	"leasehold/client"
 )
 
-// DefaultGrace is the grace period of [Run].
+// DefaultGrace is the grace period that exec and elect pass to [Run] by default.
 const DefaultGrace = 5 * time.Second
 
-// Run is [RunWithGrace] with the default grace period.
-func Run(l *client.Lease, signals *Signals, command []string) (Result, error) {
-	return RunWithGrace(l, signals, command, DefaultGrace)
-}
-
-// RunWithGrace runs a command while a lease is held. It returns when the command and all processes
+// Run runs a command while a lease is held. It returns when the command and all processes
 // that it started have ended. Processes that outlive the command by more than grace are terminated.
 // An error means that the command was not started, which is always the case on systems other than
 // Unix.
 //
 // After a loss, a crash of the command, the kill that a second signal causes, or the death of a helper
 // process, [client.Lease.Release] leaves a grant with a lock delay to expire.
-func RunWithGrace(l *client.Lease, signals *Signals, command []string, grace time.Duration) (Result, error) {
+func Run(l *client.Lease, signals *Signals, command []string, grace time.Duration) (Result, error) {
 	return run(l, signals, command, grace)
 }
 
