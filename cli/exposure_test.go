@@ -85,6 +85,21 @@ func TestHostNames_OnlyKeysOrInsecurePublishACluster(t *testing.T) {
 	}
 }
 
+func TestHostNames_RefusalOfAnAliasNamesAHostThatIsServed(t *testing.T) {
+	t.Parallel()
+	node := startSingleNode(t).address
+	gateway := serveGateway(t, "--server", node).address
+	for address, advised := range map[string]string{node: node, gateway: "localhost"} {
+		status, body := getAs(t, address, "/v1/status", "localhost.localdomain", "")
+		if status != http.StatusForbidden || !strings.Contains(strings.ReplaceAll(body, "localhost.localdomain", ""), advised) {
+			t.Errorf("at %s, the alias gave %d %s, want 403 and the advice to use %s", address, status, body, advised)
+		}
+		if status, body := getAs(t, address, "/v1/status", advised, ""); status != http.StatusOK {
+			t.Errorf("at %s, the advised host %s gave %d %s, want 200", address, advised, status, body)
+		}
+	}
+}
+
 func TestGatewayCommand_PublishingNodesWithoutKeys_LogsWhyAndListsNoMembers(t *testing.T) {
 	t.Parallel()
 	gateway := serveGateway(t, "--server", startSingleNode(t).address, "--allow-host", "lab.example")

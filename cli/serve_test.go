@@ -203,3 +203,10 @@ func TestServe_HasOnlyFoundersIfAMinorityCouldFormASecondCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestServe_RefusalOfAnAliasSuggestsLocalhost(t *testing.T) {
+	_, err := parseServe(t, "--id n1 --data d --address localhost.localdomain:8001")
+	if !strings.Contains(fmt.Sprint(err), "Use localhost ") {
+		t.Errorf("the error is %v, want the advice to use localhost", err)
+	}
+}

@@ -20,7 +20,7 @@ func (s *Server) checkHost(r *http.Request) error {
 		return nil
 	}
 	if host := r.Header.Get(browser.PublishedHeader); host != "" {
-		return fmt.Errorf("%w: this node has no API keys, so a gateway must not publish it as %s; start the nodes with --keys, or let everyone in by starting the gateway with --allow-host %[2]s --insecure", errForbidden, utf8text.Clip(host))
+		return fmt.Errorf("%w: this node has no API keys, so a gateway must not publish it as %s; use the name localhost and a gateway without --allow-host, or start the nodes with --keys, or let everyone in by starting the gateway with --allow-host %[2]s --insecure", errForbidden, utf8text.Clip(host))
 	}
 	host := utf8text.Clip(browser.UnknownHost(r, s.insecure, s.hostNames))
 	switch {
