@@ -156,7 +156,11 @@ func (p *program) faultToleranceNote(c wire.Cluster, nodes []node) string {
 			reachable++
 		}
 	}
-	text := fmt.Sprintf("%d voters, %d reachable", c.Voters, reachable+len(tooOld)+len(stuck))
+	voters := fmt.Sprintf("%d voters", c.Voters)
+	if c.Voters == 1 {
+		voters = "1 voter"
+	}
+	text := fmt.Sprintf("%s, %d reachable", voters, reachable+len(tooOld)+len(stuck))
 	if len(tooOld) > 0 {
 		text += fmt.Sprintf(" (%s cannot read the data until upgraded)", strings.Join(tooOld, " and "))
 	}

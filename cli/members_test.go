@@ -73,6 +73,14 @@ func TestFaultToleranceNote_DoesNotCountANonvoter(t *testing.T) {
 	}
 }
 
+func TestFaultToleranceNote_CountsOneVoterInTheSingular(t *testing.T) {
+	c := wire.Cluster{Voters: 1, Majority: 1, Members: []wire.Member{{Suffrage: "voter", Reachable: new(true)}}}
+	const want = "1 voter, 1 reachable, a majority is 1: one more failure stops the cluster"
+	if got := new(program).faultToleranceNote(c, nil); got != want {
+		t.Errorf("the note is %q, want %q", got, want)
+	}
+}
+
 func TestFaultToleranceNote_WithoutQuorum_SpeaksOnlyOfTheRespondingNode(t *testing.T) {
 	c := wire.Cluster{Voters: 3, Majority: 2, Members: []wire.Member{{Suffrage: "voter", Reachable: new(true)}, {Suffrage: "voter"}, {Suffrage: "voter"}}}
 	const want = "3 voters, 1 reachable, a majority is 2: the node that responded has no quorum; if a majority is connected elsewhere, it can still grant and expire leases"

@@ -229,6 +229,17 @@ func TestCluster_Members(t *testing.T) {
 	c.holdsOnly(t, "n2/thesis.txt")
 }
 
+func TestCluster_Start_RefusesAnotherSizeForOneRemainingNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "remove", "follower").expect(t, 0)
+	c.do(t, "remove", "follower").expect(t, 0, "1 voter, 1 reachable")
+	c.do(t, "start", "3").expect(t, 1, "has size 1 and cannot be started with 3 nodes")
+}
+
 // If a membership change is refused, no node is stopped or started, and no data is deleted.
 func TestCluster_Members_Refused(t *testing.T) {
 	if testing.Short() {

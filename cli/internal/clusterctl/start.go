@@ -97,7 +97,7 @@ func (c *cluster) startAll(size int) error {
 	}
 
 	if size != 0 && size != len(c.nodes) {
-		return failf(`the cluster in %s has %d nodes and cannot be started with %d.
+		return failf(`the cluster in %s has size %d and cannot be started with %d nodes.
 To start it as it is:         %s
 To add a node:                %s
 To delete it and start again: %s`, c.dir, len(c.nodes), size, c.command("start"), c.command("add"), c.startOver(size))
