@@ -121,8 +121,8 @@ func TestManual_MembersCanChangeWhileThereIsALeader(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start", "--manual").expect(t, 0)
 	c.elect(t, "n1", "n2", "n3")
-	c.do(t, "replace", "n3").expect(t, 0)
-	c.do(t, "add").expect(t, 0)
+	c.do(t, "replace", "n3").expect(t, 0, "3 voters, 3 reachable") // the command has waited for the new n3
+	c.do(t, "add").expect(t, 0, "nonvoter")
 	if s := c.status(t, "n4"); !s.Manual {
 		t.Errorf("the added node is not in manual mode: %+v", s)
 	}

@@ -51,7 +51,7 @@ func (c *cluster) timeout(word string) error {
 		return err
 	}
 	var election wire.Timeout
-	if err := c.request(c.ctx, http.MethodPost, node, "/v1/timeout", &election); err != nil {
+	if err := c.request(c.ctx, http.MethodPost, c.address(node), "/v1/timeout", &election); err != nil {
 		return failf("cannot time out %s: %s", node, reason(err))
 	}
 	term := election.Term
@@ -79,7 +79,7 @@ func (c *cluster) timeout(word string) error {
 // reportVotes prints the responses that a candidate has received in a term.
 func (c *cluster) reportVotes(node string, term uint64, voters nodeList) {
 	var trace wire.Trace
-	if len(voters) == 0 || c.request(c.ctx, http.MethodGet, node, "/v1/trace?limit=20000", &trace) != nil {
+	if len(voters) == 0 || c.request(c.ctx, http.MethodGet, c.address(node), "/v1/trace?limit=20000", &trace) != nil {
 		return
 	}
 	const granted, refused, missing = "granted by", "refused by", "no response from"
@@ -109,7 +109,7 @@ func (c *cluster) compact(word string) error {
 		return err
 	}
 	var snapshot wire.Compaction
-	if err := c.request(c.ctx, http.MethodPost, node, "/v1/compact", &snapshot); err != nil {
+	if err := c.request(c.ctx, http.MethodPost, c.address(node), "/v1/compact", &snapshot); err != nil {
 		return failf("cannot compact the log of %s: %s", node, reason(err))
 	}
 	c.printf("%s has replaced its log up to index %d with a snapshot", node, snapshot.SnapshotIndex)
@@ -195,12 +195,12 @@ func (c *cluster) settle() (statuses map[string]wire.Status) {
 	return statuses
 }
 
-// request sends a request without a body to a node, and decodes the response. It serves the routes that
-// package client cannot request from a chosen node.
-func (c *cluster) request(ctx context.Context, method, node, path string, response any) error {
+// request sends a request without a body to a server, and decodes the response. It serves the routes that
+// package client cannot request from a chosen node, and the responses from which c.api must not learn.
+func (c *cluster) request(ctx context.Context, method, address, path string, response any) error {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+c.address(node)+path, nil)
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, nil)
 	if err != nil {
 		return err
 	}

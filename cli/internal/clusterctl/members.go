@@ -2,7 +2,9 @@ package clusterctl
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -80,8 +82,11 @@ func (c *cluster) openMember(word string) (string, error) {
 		return "", err
 	}
 	// An idle gateway does not follow the membership, and would lose the cluster with its first members.
+	// If c.api saw the response, it would reach the nodes through the gateway, which knows only the members.
 	if _, found := c.findGateway(); found {
-		_, _ = c.api.Status(c.ctx, c.gatewayAddress()) // a gateway that fails must not prevent the change
+		ctx, cancel := context.WithTimeout(c.ctx, faultTimeout)
+		defer cancel()
+		_ = c.request(ctx, http.MethodGet, c.gatewayAddress(), "/v1/status", new(wire.Status)) // a gateway that fails must not prevent the change
 	}
 	return nodes[0], nil
 }

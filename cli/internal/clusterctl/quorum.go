@@ -47,7 +47,7 @@ func (c *cluster) surveyOf(procs processSet) survey {
 	requests.Wait()
 	var view wire.Cluster
 	if len(responding) > 0 {
-		_ = c.request(ctx, http.MethodGet, s.mostUpToDate(responding), "/v1/cluster", &view) // otherwise the voters are unknown
+		_ = c.request(ctx, http.MethodGet, c.address(s.mostUpToDate(responding)), "/v1/cluster", &view) // otherwise the voters are unknown
 	}
 	for _, member := range view.Members {
 		if member.Suffrage == "voter" {
