@@ -145,10 +145,13 @@ func checkDebian(t *testing.T, file string) {
 		t.Errorf("the package's fields are %q, want version 1.2.3~rc.1 and architecture %s", got, runtime.GOARCH)
 	}
 	list := output(t, exec.Command("dpkg-deb", "--contents", file))
-	for _, want := range []string{"./usr/bin/leasehold", "./usr/lib/systemd/system/leasehold.service", "./usr/lib/sysusers.d/leasehold.conf", "./etc/default/leasehold"} {
+	for _, want := range []string{"./usr/bin/leasehold", "./usr/lib/systemd/system/leasehold.service", "./usr/lib/sysusers.d/leasehold.conf", "./usr/share/leasehold/default"} {
 		if !strings.Contains(list, want+"\n") {
 			t.Errorf("the package lacks %s:\n%s", want, list)
 		}
+	}
+	if strings.Contains(list, "./etc/") {
+		t.Errorf("the package has files in /etc, so an upgrade could replace the flags of a node:\n%s", list)
 	}
 }
 
