@@ -173,3 +173,29 @@ func TestRecipe_FencedJobOnTheProtectedCluster(t *testing.T) {
 		"leasehold register get --json jobs/disk",
 	).expect(t, 0, "the job failed", `"accepted":1,"refused":1`)
 }
+
+// The test plays the part of systemd: it starts the nodes with the flags that the recipe has written last.
+func TestRecipe_Systemd_LeavesFlagsThatFormNoCluster(t *testing.T) {
+	cluster := recipe(t, "operate/security.md", "Start a protected cluster", 6)
+	flags := recipe(t, "operate/README.md", "Run a node with systemd", 2)
+	boot := func(assignment string) string {
+		_, words, _ := strings.Cut(strings.ReplaceAll(assignment, `"`, ""), "LEASEHOLD_SERVE_FLAGS=")
+		return strings.ReplaceAll(startNodes("leasehold serve --data DATA "+words, "DATA"), "/etc/leasehold/", "tls/")
+	}
+	const shutDown = "kill -9 $n1 $n2 $n3; wait"
+	const awaitLeader = "await --cacert tls/ca.pem https://10.0.0.1:8001/readyz"
+	onMachines(t,
+		cluster[1], cluster[2], cluster[3], "cp node.keys tls",
+		boot(flags[0]), awaitLeader, cluster[5],
+		"leasehold acquire --holder alice --ttl 1h --timeout 1m jobs/daily",
+		shutDown, boot(flags[1]), awaitLeader,
+		"echo after the reboot: $(leasehold get --timeout 1m jobs/daily | grep holder)",
+		shutDown, "rm -r data1 data2 data3", boot(flags[1]),
+		`for _ in $(seq 600); do
+			reason=$(curl -s --cacert tls/ca.pem https://10.0.0.1:8001/readyz) || true
+			[[ $reason == *'leads to a cluster yet'* ]] && break
+			sleep 0.1
+		done`,
+		`echo "$reason"`,
+	).expect(t, 0, "after the reboot: holder alice", "none of the given addresses leads to a cluster yet")
+}
