@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"leasehold/client"
+	"leasehold/cluster"
 )
 
 // The hint about --server appears only if the user has not configured any servers.
@@ -27,5 +28,12 @@ func TestReport_UnreachableDefaultServers_ExplainsHowToSetServers(t *testing.T) 
 func TestExitCode_StaleToken(t *testing.T) {
 	if code := exitCode(&client.Error{Code: "stale_token"}); code != exitError {
 		t.Errorf("exit code %d, want %d", code, exitError)
+	}
+}
+
+// After exit code 1, systemd would restart the node until the member is silent for a moment, and gets removed.
+func TestExitCode_AddressOfARunningMember(t *testing.T) {
+	if code := exitCode(cluster.ErrTaken); code != exitRemoved {
+		t.Errorf("exit code %d, want %d", code, exitRemoved)
 	}
 }

@@ -93,6 +93,18 @@ func TestGrowth_OneOfTwoNonvotersRuns_NeitherIsRemoved(t *testing.T) {
 	})
 }
 
+func TestGrowth_IDOfARunningNonvoterAtASilentVotersAddress_IsAdvisedNoRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t)
+		r.addSpare(ourList)
+		r.stop("a3:1")
+		time.Sleep(5 * time.Second)
+		r.start("a3:1", command{id: "s1", address: "a3:1", join: "a1:1", disk: clustertest.NewDisk()})
+		time.Sleep(5 * time.Second)
+		r.expectScreen("a3:1", "s1 is a member with another data directory. That member is running", "!members remove")
+	})
+}
+
 // The link to the nonvoter is slow, so a probe for each duplicate would delay all other changes.
 func TestGrowth_DuplicatesOfASlowNonvoter_DoNotHoldUpAnotherJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -118,7 +130,7 @@ func TestGrowth_OnlyVoterTakesTheAddressOfARunningNonvoter_DoesNotStart(t *testi
 		r.stop("a1:1")
 		r.start("a1:1", command{id: "n1", address: "d1:1", bind: true})
 		time.Sleep(5 * time.Second)
-		r.expectScreen("a1:1", "d1:1 is the address of the member s1. That member is running, so correct --address")
+		r.expectScreen("a1:1", "s1 is running at d1:1, so correct --address")
 
 		r.stop("a1:1")
 		r.start("a1:1", command{id: "n1", address: "a1:1"})

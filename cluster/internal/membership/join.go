@@ -131,7 +131,7 @@ func (m *Manager) move(ctx context.Context) error {
 		if onlyVoter {
 			for _, s := range m.takenBy(m.serversAtStart, m.Introduce(old)) {
 				if m.respondsNow(ctx, s) {
-					return fmt.Errorf("%s is the address of the member %s. That member is running, so correct --address", n.Address, replica.NodeID(s.ID))
+					return fmt.Errorf("%w: %s is running at %s, so correct --address", ErrTaken, replica.NodeID(s.ID), n.Address)
 				}
 			}
 			return save(old.Incarnation, old.JoinedAt, 0) // PlanAutomaticChange updates the configuration.
