@@ -2,7 +2,7 @@
 
 import { clip } from '../../web/model/words.mjs';
 
-/** @typedef {{url: URL, method: string, headers: Headers, body?: string, follows: boolean, showsHeaders: boolean}} Request */
+/** @typedef {{url: URL, method: string, headers: Headers, body?: string, follows: boolean, showsHeaders: boolean, maxSeconds: number}} Request */
 
 // The nodes never compress a response, so --compressed has as little effect as -s.
 const longSwitches = new Map([
@@ -10,6 +10,7 @@ const longSwitches = new Map([
 ]);
 const longOptions = new Map([
   ['--request', 'X'], ['--header', 'H'], ['--data', 'd'], ['--data-raw', 'd'], ['--data-binary', 'd'], ['--json', 'd'], ['--url', 'url'], ['--noproxy', 'ignored'],
+  ['--max-time', 'm'],
 ]);
 
 /**
@@ -31,11 +32,11 @@ export const urlOf = (address) => URL.parse(/^\w+:\/\//.test(address) ? address 
  */
 export function parseCurl(args) {
   /** @type {Record<string, string[]>} */
-  const values = { X: [], H: [], d: [], ignored: [], url: [] };
+  const values = { X: [], H: [], d: [], m: [], ignored: [], url: [] };
   let switches = '';
   for (let i = 0; i < args.length; i++) {
     const arg = args[i];
-    const [, letters = longSwitches.get(arg), option = longOptions.get(arg), attached] = /^-(?=.)([sSLivN]*)(?:([XHd])([^]*))?$/.exec(arg) ?? [];
+    const [, letters = longSwitches.get(arg), option = longOptions.get(arg), attached] = /^-(?=.)([sSLivN]*)(?:([XHdm])([^]*))?$/.exec(arg) ?? [];
     switches += letters ?? '';
     if (option) {
       const value = attached || args[++i];
@@ -44,7 +45,7 @@ export function parseCurl(args) {
     } else if (!arg.startsWith('-')) {
       values.url.push(arg);
     } else if (!letters) {
-      throw new Error(`This curl does not have the flag ${clip(arg, 40)}. It has -d, -X, -H, -L, -i, -v, -N, -s, -S and --noproxy.`);
+      throw new Error(`This curl does not have the flag ${clip(arg, 40)}. It has -d, -X, -H, -L, -i, -v, -N, -s, -S, --max-time and --noproxy.`);
     }
   }
   if (values.url.length !== 1) throw new Error('curl needs exactly one address, such as 127.0.0.1:8001/v1/status. Put a body in single quotes.');
@@ -61,7 +62,9 @@ export function parseCurl(args) {
     if (!name) throw new Error('The flag -H needs a header in ASCII, such as \'Accept: application/json\'.');
     headers.append(name, value);
   }
-  return { url, method, headers, body, follows: switches.includes('L'), showsHeaders: /[iv]/.test(switches) };
+  const maxTime = values.m.at(-1) ?? '0'; // As in the real curl, 0 means no limit.
+  if (!/^\d{1,6}(\.\d+)?$/.test(maxTime)) throw new Error('The flag --max-time needs a number of seconds below a million, such as 5.');
+  return { url, method, headers, body, follows: switches.includes('L'), showsHeaders: /[iv]/.test(switches), maxSeconds: Number(maxTime) };
 }
 
 /**

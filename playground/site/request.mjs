@@ -51,17 +51,21 @@ async function exchange({ url, follows, showsHeaders, ...options }, { print, sig
  */
 export async function curl({ api, transcript, tour }, args, job) {
   const request = parseCurl(args);
-  const { url, method, body, follows } = request;
+  const { url, method, body, follows, maxSeconds } = request;
   const [id, path] = [nodeAt(url), url.pathname + url.search];
   const isRead = method === 'GET' || method === 'HEAD';
   const isMalformed = body && parseJSON(body) === undefined;
   const indents = !tour?.isOpen; // The tour's terminal is wide and low, and its text shows JSON as curl prints it.
-  const outcome = exchange(request, job, indents);
+  const limit = new AbortController(); // AbortSignal.timeout would not stand still with the clocks.
+  const timeOut = () => limit.abort(new Error(`The request timed out after ${maxSeconds} s. It may still take effect.`));
+  if (maxSeconds > 0) setTimeout(timeOut, 1000 * maxSeconds);
+  const signal = AbortSignal.any([job.signal, limit.signal]);
+  const outcome = exchange(request, { ...job, signal }, indents);
   if (!isRead && !isMalformed && nodes.get(id)?.state !== 'dead') {
     const result = outcome.catch(() => failure(0, 'no_response', ''));
     if (method === 'POST' && replayable.test(path)) await transcript.addCurl(curlLine(api, id, path, { method: body ? undefined : method, body, follows }), result);
     else await transcript.addAction('# Incomplete: a request from the terminal cannot be replayed.', result);
-    if (job.signal.aborted) transcript.addGap('a request was stopped, but it would continue in a replay');
+    if (signal.aborted) transcript.addGap('a request was stopped, but it would continue in a replay');
   }
   await outcome;
 }

@@ -32,7 +32,7 @@ const signals = { 2: 'INT', 9: 'KILL', 15: 'TERM', INT: 'INT', KILL: 'KILL', TER
 
 const help = `${clusterUsage}
 
-curl [-sSLiN] [-X METHOD] [-H HEADER] [-d BODY] 127.0.0.1:8001/PATH
+curl [-sSLiN] [-X METHOD] [-H HEADER] [-d BODY] [--max-time SECONDS] 127.0.0.1:8001/PATH
 The nodes have the ports 8001 to 8005, and the path / lists their routes.
 
 bin/leasehold --help

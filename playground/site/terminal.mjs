@@ -73,11 +73,16 @@ export class Terminal extends EventTarget {
       this.propose(suggestion);
       this.submit(suggestion);
     };
+    const stop = () => {
+      this.session.stopAll();
+      this.#root.querySelector('textarea')?.focus();
+    };
     const oninput = (/** @type {Event} */ event) => this.#edit(/** @type {HTMLTextAreaElement} */ (event.target).value);
-    render(this.#root, this.isOpen && h('section', { 'aria-label': 'Terminal' },
+    // The section inherits the focus if the button Stop disappears by itself.
+    render(this.#root, this.isOpen && h('section', { 'aria-label': 'Terminal', tabindex: -1 },
       cardHead('Terminal', 'bin/leasehold, curl and scripts/cluster.sh',
         h('span.row.push', null,
-          this.session.hasJobs && button('Stop', () => this.session.stopAll(), { class: 'small' }),
+          this.session.hasJobs && button('Stop', stop, { class: 'small' }),
           iconButton('close', 'Close the terminal', () => this.toggle()))),
       h('div.scrollback', { role: 'log', tabindex: 0, 'aria-label': 'Output' }, h('div', null,
         this.#blocks.length === 0 && h('div.hint', null, this.app.tour?.isOpen ? 'Click “Run” in the tour to see the output here. You can also type a command, or “help”.' : [

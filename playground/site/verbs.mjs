@@ -48,10 +48,11 @@ export class Invocation {
   /** @param {string[]} args The arguments of scripts/cluster.sh. */
   async cluster([verb = 'help', ...args]) {
     if (['help', '-h'].includes(verb) || [verb, ...args].includes('--help')) return this.#say(clusterUsage);
+    if (verb.startsWith('-')) throw new Error(`Write the flag ${clip(verb, 40)} after the command, as in: scripts/cluster.sh restart --manual`);
     const words = args.flatMap((arg) => arg.split(',')).filter(Boolean);
     const isMode = verb === 'restart' && /^--(no-)?manual$/.test(words.join(' '));
-    const flags = !isMode && list(words.filter((word) => word.startsWith('-')));
-    if (flags) throw new Error(`The playground cannot run “${clip(verb, 40)}” with ${clip(flags, 40)}. ${verb === 'start' ? newClusterAdvice : helpAdvice}`);
+    const flags = !isMode && list(words.filter((word) => word.startsWith('-')).map((flag) => clip(flag, 40)));
+    if (flags) throw new Error(`The playground cannot run “${clip(verb, 40)}” with ${flags}. ${verb === 'start' ? newClusterAdvice : helpAdvice}`);
     const hasSize = verb === 'start' && words.some((word) => /^\d+$/.test(word));
     if (verb === 'wipe' || hasSize) throw new Error(`The playground always has five nodes. ${newClusterAdvice}`);
     if (verb === 'partition' && args.filter((arg) => /\w,\w/.test(arg)).length > 1) throw new Error('“partition” takes only one side. The other nodes form the second side.');

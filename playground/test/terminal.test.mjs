@@ -43,13 +43,13 @@ test('the refusal of pasted text names the character to change', () => {
 
 test('curl accepts its flags in each of their forms', () => {
   for (const line of [
-    '-sSL -i -X PUT -H "A: b" -d {} localhost:8002/v1/x?y=1',
-    'http://127.0.0.1:8002/v1/x?y=1 --noproxy * --location --include --request PUT --header A:b --json {}',
-    '--url 127.0.0.1:8002/v1/x?y=1 --compressed -vL -X PUT -H A:b --data-binary {} | jq .',
-    '-LiXPUT -HA:b -sd{} 127.0.0.1:8002/v1/x?y=1',
+    '-sSL -i -X PUT -H "A: b" -d {} -m 2.5 localhost:8002/v1/x?y=1',
+    'http://127.0.0.1:8002/v1/x?y=1 --noproxy * --location --include --request PUT --header A:b --json {} --max-time 2.5',
+    '--url 127.0.0.1:8002/v1/x?y=1 --compressed -vLm 2.5 -X PUT -H A:b --data-binary {} | jq .',
+    '-LiXPUT -HA:b -m9 -m2.5 -sd{} 127.0.0.1:8002/v1/x?y=1',
   ]) {
     const { url, headers, ...rest } = curl(line);
-    assert.deepEqual([url.port + url.pathname + url.search, [...headers], rest], ['8002/v1/x?y=1', [['a', 'b']], { method: 'PUT', body: '{}', follows: true, showsHeaders: true }], line);
+    assert.deepEqual([url.port + url.pathname + url.search, [...headers], rest], ['8002/v1/x?y=1', [['a', 'b']], { method: 'PUT', body: '{}', follows: true, showsHeaders: true, maxSeconds: 2.5 }], line);
   }
   assert.deepEqual(['', '-d ""'].map((flags) => curl(`${flags} 127.0.0.1:8001`).method), ['GET', 'POST']);
 });
@@ -61,6 +61,7 @@ test('curl refuses every address but those of the nodes, and what it cannot send
   for (const [flags, reason] of [
     ['-o a', /does not have the flag -o/], ['-sk', /does not have the flag -sk/], ['-d', /needs a value/], ['-d @a', /no files/], ['a', /exactly one address/],
     ['-X "GET /"', /needs a method/], ['-H "A: b\nC: d"', /needs a header/],
+    ['--max-time 5s', /number of seconds/], ['-m -1', /number of seconds/], ['-m 9999999', /below a million/],
   ]) assert.throws(() => curl(`127.0.0.1:8001 ${flags}`), reason, flags);
 });
 

@@ -88,6 +88,12 @@ func TestPlayground_KeepsALeaseThroughCrashes(t *testing.T) {
 	p.waitForStatus("4 of 5 nodes up")
 	p.enter("curl 127.0.0.1:8001/v1/status", "n1 is down")
 	p.enter("scripts/cluster.sh pause leader", "paused n") // This waits for the election.
+	atPaused := "curl 127.0.0.1:800" + match(t, `paused n(\d)`, p.terminalOutput())[1] + "/v1/status"
+	p.enter(atPaused+" --max-time 0.2", "timed out after 0.2 s")
+	p.press(atPaused + "\r")
+	p.clickIn("#terminal", "Stop")
+	p.waitForText("#terminal pre", "was stopped")
+	p.waitFor("document.activeElement.matches('#terminal textarea')")
 
 	// Only the disks survive this.
 	p.enter("scripts/cluster.sh kill n2 n3 n4 n5", "killed n5")
