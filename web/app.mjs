@@ -58,7 +58,7 @@ export class App {
   /** @type {(() => import('./view/dom.mjs').Child) | null} Draws a further button in "Your commands". */
   transcriptButton = null;
 
-  /** @type {{isOpen: boolean, isHalfway: boolean, toggle: () => void} | null} Only the playground has a tour. */
+  /** @type {{isOpen: boolean, toggle: () => void} | null} Only the playground has a tour. */
   tour = null;
 
   /** Counts the calls of redraw, so that a view can tell whether a cached part is outdated. */

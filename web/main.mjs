@@ -60,7 +60,7 @@ function resize() {
   const width = Math.floor(Math.max(320, Math.min(document.documentElement.clientWidth / zoom - otherWidth, 1920))) - (narrow ? 24 : 32);
   const height = Math.floor(Math.max(innerHeight / zoom - otherHeight, designHeight)) - headerHeight - 24;
   app.layout = { narrow, width, height };
-  document.body.style.setProperty('--zoom', String(zoom));
+  document.documentElement.style.setProperty('--zoom', String(zoom));
   document.body.style.setProperty('--width', `${width}px`);
   document.body.style.setProperty('--height', `${height}px`);
   app.redraw();
@@ -173,7 +173,8 @@ for (const type of ['pointermove', 'pointerdown', 'keydown']) addEventListener(t
 // An error must not outlast the next attempt, which may succeed without a message.
 addEventListener('submit', () => { if (app.toast?.bad) app.toast = null; }, { capture: true });
 addEventListener('pagehide', () => app.run?.end());
-addEventListener('hashchange', () => {
+// Unlike hashchange, this event also occurs if the query changes together with the fragment.
+addEventListener('popstate', () => {
   app.route = parseRoute(location.hash);
   app.redraw();
 });

@@ -72,8 +72,8 @@ export async function showBar(app, terminal, links, puzzles) {
   document.body.classList.toggle('with-puzzles', puzzles !== null);
   dispatchEvent(new Event('resize')); // The web UI fits its cards into the remaining space.
   terminal.addEventListener('change', draw);
-  // The commands of a puzzle, or the completed steps of the tour, would be lost with the cluster.
-  onbeforeunload = (event) => { if (app.transcript.isPlaying || app.tour?.isHalfway) event.preventDefault(); };
+  // The commands of a puzzle would be lost with the cluster.
+  onbeforeunload = (event) => { if (app.transcript.isPlaying) event.preventDefault(); };
   for (; ; await sleep(samplePeriod)) {
     draw();
     recent = [...recent, await respondsSlowly()].slice(-samples);

@@ -88,7 +88,7 @@ function stopWhileForgotten(/** @type {App} */ app) {
   follow();
 }
 
-/** Starts the playground. The parameter "scenario" of the URL opens a scenario, "tour" opens the tour, and "manual" selects manual mode. */
+/** Starts the playground. The parameter "scenario" of the URL opens a scenario, "tour" opens a step of the tour, and "manual" selects manual mode. */
 export async function start() {
   const query = new URLSearchParams(location.search);
   const all = [...scenarios, ...cases];
@@ -112,10 +112,11 @@ export async function start() {
   await awaitCluster(app, manual, scenario);
 
   const terminal = new Terminal(app, script);
-  app.tour = new Tour(app, terminal);
+  const tour = new Tour(app, terminal);
+  app.tour = tour;
   showBar(app, terminal, build.links, query.has('manual') ? build.puzzles : null);
   loading.remove();
   if (scenario) offerScenario(app, scenario);
   else if (query.has('scenario')) app.notify(`This link names no scenario. The names are ${list(all.map(linkName))}.`, { bad: true });
-  else if (query.has('tour')) app.tour.toggle();
+  else if (query.has('tour')) tour.begin(Number(query.get('tour')));
 }

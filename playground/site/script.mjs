@@ -4,6 +4,7 @@
 // particular, a partition replaces all cuts, reaches a paused node when it resumes, and reaches a crashed
 // node when it starts.
 
+import { Api } from '../../web/net/api.mjs';
 import { cut, heal } from '../../web/net/faults.mjs';
 import { must } from '../../web/scenarios/guide.mjs';
 import { nodes, nodesThatAre, signalNode, startNode } from './connection.mjs';
@@ -36,8 +37,10 @@ export class Script {
    * @param {App} app
    * @param {boolean} manual
    */
-  constructor({ api, transcript }, manual) {
-    this.api = api;
+  constructor({ history, transcript }, manual) {
+    /** The script does not use the Api of the web UI, because the tour takes each write of that Api for an action of the student. */
+    this.api = new Api(history, () => undefined, () => {});
+    this.api.gateway = true;
     this.manual = manual;
     transcript.onaction = (command) => this.#complete(command);
   }

@@ -146,16 +146,23 @@ export class Terminal extends EventTarget {
     this.draw();
   }
 
-  /** @param {string} input */
+  /** @param {string} input The student's input, which enters the history. */
   submit(input) {
     const text = input.trim();
     if (!text) return;
     if (this.session.isBusy) return this.print('bad', 'A command is still running. Wait for it, or click “Stop”.\n');
     this.#remember(text);
+    this.run(text);
+  }
+
+  /** @param {string} text It runs without touching the input field. No other input may be running. */
+  run(text) {
     this.print('typed', `$ ${text}`);
     this.#root.querySelector('.scrollback')?.scrollTo(0, 0); // Its direction is reversed, so this is the end.
-    this.oninput(text, this.session.run(text));
+    const ended = this.session.run(text);
+    this.oninput(text, ended);
     this.draw();
+    return ended;
   }
 
   /** @param {string} text */

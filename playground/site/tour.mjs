@@ -3,16 +3,20 @@
 // A step is shown only up to its first open task: a question that has been neither answered nor skipped, or a
 // block of commands that is not complete (see tourprogress.mjs). So the text explains only what has happened.
 // The student can read ahead, but can run only the current block, because each block relies on the blocks before it.
+//
+// While the tour is open, the address names the student's place, as in ?tour=7. A reload therefore resets that step.
 
 import { parseRoute } from '../../web/model/route.mjs';
+import { storage } from '../../web/net/storage.mjs';
 import { cases, scenarios } from '../../web/scenarios/index.mjs';
 import { button, cardHead, iconButton } from '../../web/view/controls.mjs';
 import { showDialog } from '../../web/view/dialogs.mjs';
 import { h, render } from '../../web/view/dom.mjs';
 import { offerScenario } from '../../web/view/guide.mjs';
 import { icon } from '../../web/view/shapes.mjs';
+import { CatchUp } from './tourcatchup.mjs';
 import { Progress } from './tourprogress.mjs';
-import { isCommand, isQuestion, readSteps, rightChoice, wrongChoice } from './tourtext.mjs';
+import { commandsIn, isCommand, isQuestion, readSteps, rightChoice, wrongChoice } from './tourtext.mjs';
 
 /** @import { App } from '../../web/app.mjs' */
 /** @import { Scenario } from '../../web/scenarios/guide.mjs' */
@@ -21,6 +25,8 @@ import { isCommand, isQuestion, readSteps, rightChoice, wrongChoice } from './to
 
 /** The choice of a student who has skipped the question. The other choices count from 1. */
 const noChoice = 0;
+
+const choicesName = 'leasehold-predictions';
 
 /** The pane follows the cluster at this interval, in milliseconds. */
 const refreshPeriod = 250;
@@ -40,7 +46,7 @@ export function startNewCluster(query) {
 
 const askToStartOver = () => showDialog({
   title: 'Start the tour over',
-  body: h('p', null, 'This discards the nodes, their logs and your progress. The tour begins again at step 1, on a new cluster.'),
+  body: h('p', null, 'This discards the nodes, their logs, your progress and your predictions. The tour begins again at step 1, on a new cluster.'),
   confirm: 'Start over',
   submit: () => startNewCluster('?tour'),
 });
@@ -56,10 +62,24 @@ export class Tour {
 
   #root = /** @type {HTMLElement} */ (document.getElementById('tour'));
   #steps = readSteps();
+
+  /** The position of the step that is shown. */
   #position = 0;
+
+  /** The position of the step that the student has come to. Reading ahead or back does not move it. */
+  #place = 0;
+
+  /** The query that was last put into the address. */
+  #query = location.search;
+
+  /** The query for a closed tour. */
+  #otherQuery = new URLSearchParams(location.search).has('tour') ? '' : location.search;
 
   /** @type {Progress} */
   #progress;
+
+  /** @type {CatchUp | null} Set while the earlier steps run. If they fail, it stays until the student turns to the current block. */
+  #catchUp = null;
 
   /** @type {Map<number, number>} The student's choices, by the position of the step. */
   #choices = new Map();
@@ -77,16 +97,31 @@ export class Tour {
     this.#progress.oncomplete = (block) => this.#reveal(block);
     terminal.oninput = (text, ended) => this.#progress.follow(text, ended).then(() => this.#draw());
     setInterval(() => this.#refresh(), refreshPeriod);
+    addEventListener('popstate', () => this.#setQuery(this.#query)); // An older entry of the history names an older place.
   }
 
-  /** Whether the student is in the middle of the tour, and has run some of it. */
-  get isHalfway() { return this.isOpen && this.#progress.reached > 0 && this.#position < this.#steps.length - 1; }
-
   get #step() { return this.#steps[this.#position]; }
+
+  /**
+   * Opens the tour on a new cluster. If the number names a step, it runs the earlier steps, and restores the predictions.
+   * @param {number} number Counted from 1.
+   */
+  begin(number) {
+    if (this.#steps[number - 1]) {
+      this.#position = this.#place = number - 1;
+      this.#choices = new Map(JSON.parse(storage('sessionStorage').getItem(choicesName) ?? '[]'));
+    }
+    if (this.#progress.blocks[0].position < this.#place) {
+      this.#catchUp = new CatchUp(this.#progress, this.#place);
+      this.#catchUp.run(this.app, this.terminal);
+    }
+    this.toggle();
+  }
 
   /** Opens or closes the tour, together with the terminal. The tour keeps its position. */
   toggle() {
     this.isOpen = !this.isOpen;
+    this.#saveChoices(); // They replace the predictions of an earlier tour.
     document.body.classList.toggle('with-tour', this.isOpen);
     this.terminal.show(this.isOpen);
     this.#go(this.#position);
@@ -117,7 +152,29 @@ export class Tour {
     if (this.app.layout.narrow) scrollToCard(this.#step.card);
   }
 
+  #saveChoices() { storage('sessionStorage').setItem(choicesName, JSON.stringify([...this.#choices])); }
+
+  /** @param {string} query */
+  #setQuery(query) {
+    this.#query = query;
+    history.replaceState(null, '', location.pathname + query + location.hash);
+  }
+
+  /** Moves the student's place, and the address with it. */
+  #updatePlace() {
+    const { current, reached } = this.#progress;
+    const next = current?.position ?? this.#steps.length - 1;
+    const state = this.#catchUp?.state;
+    const takesOver = (state === 'stopped' || state === 'failed') && this.#position === next;
+    if (takesOver) this.#place = next;
+    if (takesOver || state === 'arrived') this.#catchUp = null;
+    this.#place = Math.max(this.#place, reached, Math.min(this.#position, next));
+    const query = this.isOpen ? `?tour=${this.#place + 1}` : this.#otherQuery;
+    if (query !== this.#query) this.#setQuery(query);
+  }
+
   #draw() {
+    this.#updatePlace();
     if (!this.isOpen) return render(this.#root, null);
     const position = this.#position;
     const { title, elements } = this.#step;
@@ -149,18 +206,35 @@ export class Tour {
     return elements.slice(elements.indexOf(question)).filter(isCommand)[0];
   }
 
-  /** Says how the step relates to the current block. */
+  /** Says how the step relates to the current block and to the picture, and offers the reset if they may disagree. */
   #note() {
-    const { current, reached, warning } = this.#progress;
-    if (this.#position < reached) return 'You have passed this step. The picture may have moved on since then, so it may not match the text.';
-    if (!current || this.#position < current.position) return '';
-    if (this.#position === current.position) return warning && h('span.bad', null, warning);
-    const { title, view } = this.#steps[current.position];
+    const { current, reached, warning, isIncomplete, hasOwnActions } = this.#progress;
+    const own = hasOwnActions && 'After your own actions, the picture may differ from the text. ';
+    const label = this.#position === this.#place ? 'Reset this step' : `Reset step ${this.#place + 1}`;
+    const title = 'Start a new cluster, run the earlier steps on it, and keep your predictions';
+    const reset = h('button.reset', { key: 'reset', type: 'button', title, onclick: () => startNewCluster(this.#query) }, label);
+    const note = (/** @type {Child} */ sentence, isDoubtful = hasOwnActions) => [own, sentence, isDoubtful && [' ', reset]];
+
+    if (this.#catchUp) {
+      const { state, blocks, block } = this.#catchUp;
+      if (state === 'running') return note(`Preparing step ${this.#place + 1}: block ${blocks.indexOf(block) + 1} of ${blocks.length} is running.`);
+      return note(h('span.bad', null, this.#linkTo(block.position), `: block ${block.number} ${state === 'stopped' ? 'was stopped' : 'has failed'}.`), true);
+    }
+    if (this.#position < reached) return note('You have passed this step. The picture may have moved on since then.');
+    if (!current || this.#position < current.position) return note('');
+    if (this.#position > current.position) return note([this.#linkTo(current.position), ', comes first.']);
+    if (warning) return note(h('span.bad', null, warning), true);
+    return isIncomplete ? note('This block counts when all its commands have run as printed.', true) : note('');
+  }
+
+  /** @param {number} position */
+  #linkTo(position) {
+    const { title, view } = this.#steps[position];
     const onclick = (/** @type {Event} */ click) => {
       click.preventDefault();
-      this.#go(current.position);
+      this.#go(position);
     };
-    return [h('a', { href: view, onclick }, `Step ${current.position + 1}, “${title}”`), ', comes first.'];
+    return h('a', { href: view, onclick }, `Step ${position + 1}, “${title}”`);
   }
 
   /** @type {(element: Element) => Child} */
@@ -205,6 +279,7 @@ export class Tour {
     const choose = (/** @type {number} */ choice) => {
       if (isSettled) return;
       this.#choices.set(position, choice);
+      this.#saveChoices();
       this.#draw();
       /** @type {HTMLElement | null} */ (this.#root.querySelector('.commands .main, .warning a'))?.focus();
     };
@@ -219,9 +294,9 @@ export class Tour {
   #commands(block) {
     const { terminal } = this;
     const progress = this.#progress;
-    const text = block.textContent?.trim() ?? '';
+    const text = commandsIn(block);
     const isCurrent = progress.current?.element === block;
-    const mayRun = isCurrent && !terminal.session.isBusy && !progress.isRunning;
+    const mayRun = isCurrent && !terminal.session.isBusy && !progress.isRunning && this.#catchUp?.state !== 'running';
     const run = () => {
       if (!mayRun) return;
       this.#showPicture();

@@ -1,7 +1,5 @@
 // Compares the log with what the steps of docs/tour.md expect.
 
-import { highestCommit } from '../../web/model/cluster.mjs';
-
 /** @import { App } from '../../web/app.mjs' */
 /** @import { Received } from '../../web/model/events.mjs' */
 
@@ -14,8 +12,6 @@ import { highestCommit } from '../../web/model/cluster.mjs';
  * @property {string[]} [holders] Who may hold the lease, before and after the block, for the text to be true.
  *   The last name is the holder after the block.
  * @property {(facts: Facts) => boolean} [isDone] Recognizes the block's effect, however the student has caused it.
- * @property {((facts: Facts) => string)[]} [obstacles] Each names a further fact that makes the block's result impossible.
- * @property {boolean} [isSplit] Whether the block runs during a partition.
  * @property {(facts: Facts) => string} [explain] Adds to the answer of the step's question.
  */
 
@@ -44,35 +40,10 @@ const hasToken = (variable, holder) => (facts) => Number(facts.variables.get(var
 /** @type {(facts: Facts) => boolean} */
 const bobWasRefused = ({ log }) => log.about(nightly).some(({ holder, cause }) => holder === 'bob' && cause === 'held');
 
-/** @type {(facts: Facts) => Received | undefined} */
-const firstReport = ({ log }) => log.all().find(({ kind, register, token }) => kind === 'written' && register === 'report' && token);
-
 /** @type {(facts: Facts) => boolean} */
 function aliceWroteFirst(facts) {
-  const write = firstReport(facts);
+  const write = facts.log.all().find(({ kind, register, token }) => kind === 'written' && register === 'report' && token);
   return write?.token === Number(facts.variables.get('ALICE')) && write.index > Number(tokenOf(facts, nightly, 'bob'));
-}
-
-/** @type {(facts: Facts) => string} */
-function wrongToken(facts) {
-  const alice = Number(facts.variables.get('ALICE'));
-  return alice >= Number(tokenOf(facts, nightly, 'bob')) ? `This step needs alice’s old token, but ALICE is ${alice}, which is not lower than bob’s token.` : '';
-}
-
-/** @type {(facts: Facts) => string} */
-function spoiledWrite(facts) {
-  const write = firstReport(facts);
-  return write && !aliceWroteFirst(facts) ? `This step needs a new register, but report was written with token ${write.token} in log entry ${write.index}.` : '';
-}
-
-/** @type {(facts: Facts) => string} */
-const missingPartition = ({ app }) => (app.current().groups.length > 1 ? '' : 'This step needs a partition, but no node is cut off from the others.');
-
-/** @type {(facts: Facts) => string} */
-function grantAtN1(facts) {
-  const token = Number(tokenOf(facts, weekly, 'bob'));
-  const isKnown = highestCommit(facts.app.history.nodes.get('n1'), Infinity) >= token;
-  return isKnown ? `This step needs n1 to miss the grant of ${weekly}, but n1 has committed it in log entry ${token}.` : '';
 }
 
 /** @type {(facts: Facts) => string} */
@@ -98,49 +69,27 @@ export const expectations = {
   'Find the token': [{ ...aliceHolds, isDone: hasToken('ALICE', 'alice') }],
   'Let the lease expire': [{ lease: nightly, holders: [nobody, 'alice', 'bob'], isDone: hasToken('BOB', 'bob'), explain: explainBobsToken }],
   'Write without a token': [bobHolds],
-  'Write with a token': [{ ...bobHolds, isDone: aliceWroteFirst, obstacles: [wrongToken, spoiledWrite] }],
-  'Reject a stale write': [{ ...bobHolds, obstacles: [wrongToken] }],
+  'Write with a token': [{ ...bobHolds, isDone: aliceWroteFirst }],
+  'Reject a stale write': [bobHolds],
   'Kill the leader': [bobHolds],
   'Lose the quorum': [bobHolds, bobHolds],
   'Split the network': [
     {},
-    { lease: weekly, holders: [nobody, 'bob'], isDone: holds(weekly, 'bob'), obstacles: [grantAtN1], isSplit: true },
-    { lease: weekly, holders: ['bob'], obstacles: [missingPartition, grantAtN1], isSplit: true },
+    { lease: weekly, holders: [nobody, 'bob'], isDone: holds(weekly, 'bob') },
+    { lease: weekly, holders: ['bob'] },
   ],
 };
 
 /**
- * Returns a sentence about the fact that contradicts an expectation, or '' if no such fact is known.
+ * Returns a sentence about the log entry that has given the lease a wrong holder, or '' if there is no such entry.
  * @param {Expectation} expectation
  * @param {Facts} facts
  */
-export const contradiction = (expectation, facts) => wrongHolder(expectation, facts) || (expectation.obstacles?.map((obstacle) => obstacle(facts)).find(Boolean) ?? '');
-
-/** @type {(expectation: Expectation, facts: Facts) => string} */
-function wrongHolder({ lease = '', holders = [] }, facts) {
+export function wrongHolder({ lease = '', holders = [] }, facts) {
   const change = lease && latestChange(facts, lease);
   if (!change) return '';
   const isGrant = change.kind === 'granted';
   if (holders.includes(isGrant ? change.holder ?? '' : nobody)) return '';
   const fact = isGrant ? `it was granted to ${change.holder}` : `${change.holder}’s grant ${endings.get(change.kind)}`;
   return `This step needs ${holders.at(-1)} to hold ${lease}, but ${fact} in log entry ${change.index}.`;
-}
-
-/**
- * Names a state that can fail a block and that its commands do not repair, and says how to repair it. It returns '' if there is none.
- * @param {Expectation} expectation
- * @param {string} commands
- * @param {Facts} facts
- */
-export function remedy({ lease = '', isSplit }, commands, { app }) {
-  const { nodes, faults } = app.current();
-  const { holder, token, ttl } = app.leases.table.find(lease) ?? {};
-  const paused = nodes.find(({ presence }) => presence === 'paused');
-  const down = nodes.find(({ presence }) => presence === 'down');
-  const advise = (/** @type {string} */ fact, /** @type {string} */ command) => `Because ${fact}, type “${command}”, and try again.`;
-  if (paused) return advise(`${paused.id} is paused`, `scripts/cluster.sh resume ${paused.id}`);
-  if (down && !commands.includes('cluster.sh start')) return advise(`${down.id} is down`, 'scripts/cluster.sh start');
-  if (faults.length > 0 && !isSplit && !commands.includes('heal')) return advise(`${faults[0].node} has an injected fault`, 'scripts/cluster.sh heal');
-  if (!holder || ttl === hour || commands.includes('renew')) return '';
-  return advise(`the TTL of ${lease} is not one hour`, `bin/leasehold renew --holder ${holder} --token ${token} --ttl 1h ${lease}`);
 }

@@ -23,6 +23,15 @@ export const isCommand = (element) => element.matches('pre:has(.language-sh)');
 /** @type {(element: Element) => boolean} */
 export const isQuestion = (element) => element.matches('ol');
 
+/** @type {(block: Element) => string} */
+export const commandsIn = (block) => block.textContent?.trim() ?? '';
+
+/** @type {(block: Element, text: string) => boolean} Reports whether each line of a text is exactly a line of a block. */
+export function isAsPrinted(block, text) {
+  const lines = commandsIn(block).split('\n');
+  return text.split('\n').map((line) => line.trim()).every((line) => !line || lines.includes(line));
+}
+
 /**
  * Reports whether an output agrees with the example below a block of commands, in which "…" matches anything.
  * @param {Element} block
@@ -47,14 +56,14 @@ export function isExpected(block, output) {
  * @param {Map<string, string>} variables
  */
 export function hasCommands(block, text, variables) {
-  const commandsIn = (/** @type {string} */ lines) => lines
+  const normalize = (/** @type {string} */ lines) => lines
     .replace(/\$(\w+)/g, (variable, name) => variables.get(name) ?? variable)
     .replace(/(\.\/)?(bin\/|scripts\/)|cluster\.sh|http:\/\/|\\\n|["'$]/g, '')
     .split(/[\n;]/)
     .map((command) => command.trim().split(/[\s=]+/).sort().join(' '))
     .filter(Boolean);
-  const missing = commandsIn(block.textContent ?? '');
-  for (const command of commandsIn(text)) if (command === missing[0]) missing.shift();
+  const missing = normalize(commandsIn(block));
+  for (const command of normalize(text)) if (command === missing[0]) missing.shift();
   return missing.length === 0;
 }
 

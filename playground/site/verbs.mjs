@@ -164,7 +164,8 @@ export class Invocation {
     if (unfit) throw new Error(`Nothing happened, because ${unfit} is ${nodes.get(unfit)?.state}.`);
     if (ids.length === 0) this.#say('all nodes have been started already');
     for (const id of ids) {
-      const response = verb === 'restart' ? poller.control(id, 'kill').then(() => poller.control(id, 'start')) : poller.control(id, verb);
+      const control = (/** @type {Exclude<typeof verb, 'restart'>} */ action) => poller.control(id, action, this.script.api);
+      const response = verb === 'restart' ? control('kill').then(() => control('start')) : control(verb);
       await this.#list(nodeCommand(api, verb, id), response);
       this.#say({
         kill: `killed ${id}; start it again with: scripts/cluster.sh start ${id}`,

@@ -58,6 +58,14 @@ func (p *page) runInstead(line string) {
 	p.press(line + "\r")
 }
 
+// typeText replaces the text in the terminal's field, and starts it.
+func (p *page) typeText(text string) {
+	p.t.Helper()
+	p.clickIn("#terminal", "Command")
+	eval[bool](p, "document.activeElement.select(), document.execCommand('insertText', false, %s)", text)
+	p.press(kb.Enter)
+}
+
 // checkUncovered waits until the elements that match a selector lie between the top of the page and the terminal.
 func (p *page) checkUncovered(selector string) {
 	p.t.Helper()
@@ -80,6 +88,11 @@ func (p *page) pressButton(selector string) {
 	p.press(kb.Enter)
 }
 
+// latestOutput returns what the terminal has printed since its latest input.
+func (p *page) latestOutput() string {
+	return strings.Join(p.texts("#terminal pre:not(.typed, :has(~ .typed))"), " ")
+}
+
 // takeStep runs the commands of a step with the keyboard alone, and always predicts the first answer.
 func (p *page) takeStep(step string) {
 	p.t.Helper()
@@ -94,10 +107,10 @@ func (p *page) takeStep(step string) {
 			p.pressButton("#run")
 			p.waitForText("#terminal .typed", commands)
 			p.waitForNoText("#run", "Running")
-			if p.texts("#tour .warning")[0] == "" { // The tour compares the output with the manual.
+			if len(p.texts("#tour .warning .bad")) == 0 { // The tour compares the output with the manual.
 				return nil
 			}
-			got := strings.Join(p.texts("#terminal pre:not(.typed, :has(~ .typed))"), " ")
+			got := p.latestOutput()
 			err := fmt.Errorf("%s\nprinted %s\nbut the manual shows:\n%s", commands, got, want)
 			// On a busy machine, curl can arrive during an unplanned election. It has then changed nothing.
 			if !strings.Contains(got, `"code":"no_leader"`) {
@@ -169,6 +182,7 @@ func TestPlayground_TourAcceptsAnEditedBlockOnlyWithAllItsCommands(t *testing.T)
 	}
 	p.runInstead("leasehold register put draft 'by alice, too late'; leasehold register get draft")
 	p.waitForText("#terminal .output", "value by alice, too late")
+	p.waitForText("#tour .warning", ownActions+". This block counts when all its commands have run as printed. Reset this step")
 	p.clickIn("#tour", "Edit")
 	p.waitFor("document.activeElement.value.endsWith('get draft')")
 	p.press("; leasehold renew; echo '<b>edited</b>'\r") // A block continues after a failure.
@@ -176,45 +190,7 @@ func TestPlayground_TourAcceptsAnEditedBlockOnlyWithAllItsCommands(t *testing.T)
 	p.waitForText(".commands", "Done")
 }
 
-func TestPlayground_TourNamesTheFaultThatFailsABlock(t *testing.T) {
-	p := openTour(t, "Acquire a lease")
-	p.enter("scripts/cluster.sh partition n1,n2; scripts/cluster.sh kill n2")
-	p.clickIn("#tour", "Run")
-	p.waitForText("#tour .warning", "did not give the result that the tour expects. Because n2 is down, type “scripts/cluster.sh start”, and try again.")
-	p.enter("scripts/cluster.sh start")
-	p.waitForText("#tour .warning", "type “scripts/cluster.sh heal”")
-	p.enter("scripts/cluster.sh heal")
-	p.waitForText("#tour .warning", "Run them again")
-}
-
-func TestPlayground_TourSaysHowToRepairAShorterTTL(t *testing.T) {
-	p := openTour(t, "Acquire a lease")
-	p.enter("leasehold acquire --holder alice --ttl 30m jobs/nightly")
-	p.clickIn("#tour", "Run")
-	p.waitForText("#tour .warning", "Because the TTL of jobs/nightly is not one hour")
-	p.enter(tourRemedy.FindStringSubmatch(p.texts("#tour .warning")[0])[1])
-	p.waitForText(".commands", "Done")
-}
-
-func TestPlayground_TourAcceptsAStaleWriteAfterASecondGrant(t *testing.T) {
-	p := openTourAt(t, "Reject a stale write")
-	p.enter(`leasehold release --holder bob --token $BOB jobs/nightly; leasehold acquire --holder bob --ttl 1h jobs/nightly
-		BOB=$(leasehold get jobs/nightly | awk '$1 == "token" { print $2 }')`)
-	p.runBlock()
-}
-
-func TestPlayground_WarnsIfTheTourDoesNotFitTheCluster(t *testing.T) {
-	p := openTour(t, "What you have seen")
-	p.clickIn("#tour", "Figure 8")
-	p.waitFor("document.querySelector('dialog:modal')")
-	p.clickOn("dialog .main")
-	p.waitForText(".guide", "Figure 8")
-	p.click("Tour")
-	p.clickOn("#tour .warning a")
-	p.waitForText("#tour", "needs a cluster in automatic mode")
-}
-
-// typeLines types the commands of a step into the terminal, one line at a time.
+// typeLines types the commands of a step into the terminal, one line at a time, in another spelling.
 func (p *page) typeLines(step string) {
 	p.t.Helper()
 	for _, block := range commandsAndOutput.FindAllStringSubmatch(step, -1) {
@@ -233,9 +209,7 @@ func TestPlayground_TourAcceptsTypedCommands(t *testing.T) {
 		p.clickIn("#tour", "Next")
 		p.typeLines(step)
 		p.waitForText(".commands", "Done")
-		if got := p.texts("#tour .warning")[0]; got != "" {
-			t.Errorf("after the typed commands of %q, the tour warns: %s", p.texts("#tour h3")[0], got)
-		}
+		p.waitForText("#tour .warning", ownActions+". Reset this step")
 		if strings.Contains(step, "`expire`") {
 			p.waitFor(`/expire entry at index|which was already free/.test(document.querySelector('#tour article').innerText)`)
 		}
@@ -268,14 +242,6 @@ func (p *page) completeStepsBefore(title string) {
 	}
 }
 
-// openTourAt opens the tour, and completes the steps before the step with the title.
-func openTourAt(t *testing.T, title string) *page {
-	t.Helper()
-	p := openTour(t, "Acquire a lease")
-	p.completeStepsBefore(title)
-	return p
-}
-
 func TestPlayground_TourNamesTheEntryThatGaveBobTheLease(t *testing.T) {
 	t.Run("expire", func(t *testing.T) {
 		p := openTourAt(t, "Let the lease expire")
@@ -294,7 +260,7 @@ func TestPlayground_TourNamesTheEntryThatGaveBobTheLease(t *testing.T) {
 		p.press("leasehold renew --holder alice --token $ALICE --ttl 5s jobs/nightly; echo renewed; sleep 9999; \r")
 		p.waitForText("#terminal .output", "renewed")
 		p.clickIn("#terminal", "Stop")
-		p.waitForText("#tour .warning", "These commands were stopped. Run them again")
+		p.waitForText("#tour .warning", "This block counts when all its commands have run as printed.")
 		eventually(t, func() error {
 			if p.enter("leasehold list"); strings.Contains(p.terminalOutput(), "alice") {
 				return errors.New("alice still holds the lease")
@@ -306,15 +272,6 @@ func TestPlayground_TourNamesTheEntryThatGaveBobTheLease(t *testing.T) {
 		p.waitForText("#tour article", "Entry "+bob+" gave bob the lease, which was already free.")
 		p.waitForNoText("#tour article", "expire entry")
 	})
-}
-
-func TestPlayground_TourAdvisesNoRetryThatMustFail(t *testing.T) {
-	p := openTour(t, "Acquire a lease")
-	p.enter("leasehold acquire --holder carol --ttl 1h jobs/nightly")
-	p.clickIn("#tour", "Run")
-	p.waitForText("#terminal .output", `"held"`)
-	p.waitForText("#tour .warning", "Start over")
-	match(t, `^This step needs alice to hold jobs/nightly, but it was granted to carol in log entry \d+. To see its result, click “Start over”.$`, p.texts("#tour .warning")[0])
 }
 
 func TestPlayground_TourTakesADoubleClickForOneClick(t *testing.T) {
@@ -363,39 +320,47 @@ func TestPlayground_TourCanBeReadOnAPhone(t *testing.T) {
 }
 
 func TestPlayground_TourKeepsItsWarningAndTheOutputInView(t *testing.T) {
+	p := openTour(t, "Acquire a lease")
+	p.enter("leasehold acquire --holder carol --ttl 1h jobs/nightly")
+	p.waitForText("#tour .warning", "This step needs")
+	match(t, ownActions+`. This step needs alice to hold jobs/nightly, but it was granted to carol in log entry \d+. Reset this step$`, p.note())
 	for _, size := range [][2]int64{{390, 720}, {360, 560}, {844, 340}, {1024, 768}} {
-		t.Run(fmt.Sprint(size[0], "x", size[1]), func(t *testing.T) {
-			p := openTour(t, "Acquire a lease")
-			p.resize(size[0], size[1])
-			p.enter("leasehold acquire --holder carol --ttl 1h jobs/nightly")
-			p.waitForText("#tour .warning", "Start over")
-			p.waitForFrame()
-			if hidden := eval[int](p, "((e) => Math.floor(e.getBoundingClientRect().height) - "+visibleHeight+"(e))(document.querySelector('#tour .warning'))"); hidden > 2 {
-				t.Errorf("%d pixels of the warning are out of view, want none", hidden)
-			}
-			p.enter("help")
-			if got := eval[int](p, visibleHeight+"(document.querySelector('.scrollback'))"); got < 60 {
-				t.Errorf("after a typed command, the output has %d pixels, want at least 60", got)
-			}
-			p.saveTourPicture(2, fmt.Sprint(size[0], "x", size[1]))
-			p.clickIn("#tour", "Edit") // The warning must not cover it permanently.
-		})
+		p.resize(size[0], size[1])
+		eval[bool](p, "document.querySelector('#tour .sheet').scrollTo(0, 0), true")
+		if hidden := eval[int](p, "((e) => Math.floor(e.getBoundingClientRect().height) - "+visibleHeight+"(e))(document.querySelector('#tour .warning'))"); hidden > 2 {
+			t.Errorf("at %d, %d pixels of the warning are out of view, want none", size, hidden)
+		}
+		p.enter("help")
+		if got := eval[int](p, visibleHeight+"(document.querySelector('.scrollback'))"); got < 60 {
+			t.Errorf("at %d, the output has %d pixels after a typed command, want at least 60", size, got)
+		}
+		p.saveTourPicture(2, fmt.Sprint(size[0], "x", size[1]))
+		p.clickIn("#tour", "Edit") // The warning must not cover it permanently.
+		p.press(kb.Enter)
+		p.waitForText("#terminal .output", `"held"`)
+		p.waitForText("#tour .warning", "This step needs")
 	}
 }
 
-func TestPlayground_TourAsksBeforeItStartsOver(t *testing.T) {
-	p := openTour(t, "Acquire a lease")
-	p.runBlock()
-	p.clickIn("#tour", "Start over")
-	p.waitForText("dialog", "This discards the nodes")
-	p.clickIn("dialog", "Cancel")
-	p.waitForText(".commands", "Done")
-
-	p.clickIn("#tour", "Start over")
-	p.submitDialog("Start over", nil)
-	p.waitForText("#tour .head", "Step 1 of")
-	p.turnTo("Next", "Acquire a lease")
-	p.waitForNoText(".commands", "Done")
+func TestPlayground_TourCoversNoFocusedControl(t *testing.T) {
+	p := openTourAt(t, "Find the token")
+	for _, size := range [][2]int64{{1366, 680}, {1180, 820}, {390, 720}, {844, 340}} {
+		p.resize(size[0], size[1])
+		eval[bool](p, "scrollTo(0, 0), document.querySelector('#tour .head button').focus(), true")
+		controls := 0
+		for ; ; controls++ {
+			p.do(chromedp.KeyEvent(kb.Tab, chromedp.KeyModifiers(kb.ModifierShift)))
+			if !eval[bool](p, "document.activeElement.matches('#app *')") {
+				break
+			}
+			if eval[int](p, visibleHeight+"(document.activeElement)") == 0 {
+				t.Errorf("at %d, the focused control %.60q is out of view", size, eval[string](p, "document.activeElement.ariaLabel ?? document.activeElement.textContent"))
+			}
+		}
+		if controls < 10 {
+			t.Errorf("at %d, Shift+Tab has reached %d controls of the web UI, want at least 10", size, controls)
+		}
+	}
 }
 
 func TestPlayground_TourLeadsToThePuzzles(t *testing.T) {
@@ -406,26 +371,6 @@ func TestPlayground_TourLeadsToThePuzzles(t *testing.T) {
 	}
 	p.navigate(eval[string](p, link+".href"))
 	p.waitForText("#bar", "Goal: ")
-}
-
-func TestPlayground_TourNamesAMissingPartition(t *testing.T) {
-	p := openTourAt(t, "Split the network")
-	p.runBlock()
-	p.runBlock()
-	p.enter("partition n4,n5")
-	p.waitForText("#tour .warning", "This step needs n1 to miss the grant of jobs/weekly, but n1 has committed it in log entry")
-	p.enter("heal")
-	p.waitForText("#tour .warning", "This step needs a partition, but no node is cut off from the others. To see its result, click “Start over”.")
-}
-
-func TestPlayground_TourAsksBeforeAReloadOnlyIfStepsWouldBeLost(t *testing.T) {
-	const asks = "!dispatchEvent(new Event('beforeunload', { cancelable: true }))"
-	p := openTour(t, "Acquire a lease")
-	before := eval[bool](p, asks)
-	p.runBlock()
-	if after := eval[bool](p, asks); before || !after {
-		t.Errorf("the tour asks before a reload: got %t at first and %t after a command, want false and true", before, after)
-	}
 }
 
 func TestPlayground_TourShowsItsFocusAndKeepsColumnsOnAPhone(t *testing.T) {

@@ -111,6 +111,9 @@ export class Api {
   /** Whether a node has refused the API key. No request is sent until there is a new key. */
   locked = false;
 
+  /** Called before each request that may change the cluster. */
+  onwrite = () => {};
+
   /** A proxy may serve the web UI under a path prefix. */
   #homeURL = new URL('.', location.href).href.slice(0, -1);
 
@@ -195,6 +198,8 @@ export class Api {
     if (this.locked || !this.canReach(id)) throw new Error(`cannot send a request to ${id}`);
     const connection = this.#connections.get(id) ?? new AbortController();
     this.#connections.set(id, connection);
+    const isRead = method === 'GET' || Reflect.get(body ?? {}, 'action') === 'status'; // All actions of /v1/control use POST.
+    if (!isRead) this.onwrite();
     const { key } = this;
     const response = await fetch(this.urlOf(id) + path, {
       method,

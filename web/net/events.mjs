@@ -14,6 +14,7 @@
 
 import { newDecoder, RecentEvents } from '../model/events.mjs';
 import { lifeOf } from '../model/history.mjs';
+import { host } from '../model/host.mjs';
 import { sleep } from './api.mjs';
 
 /** @import { Message, Received } from '../model/events.mjs' */
@@ -42,7 +43,8 @@ const lagPeriod = 2000;
 const maxBusy = 15; // the milliseconds after which reading yields to the rest of the page
 const maxGaps = 32;
 
-// All tabs share the browser's six connections to a node, so a hidden tab gives up its stream.
+// All tabs share the browser's six connections to a node, so a hidden tab gives up its stream. The playground
+// has no such limit, and its tour reads the events in a hidden tab too.
 const hiddenTimeout = 10_000;
 
 export class EventStream {
@@ -125,7 +127,7 @@ export class EventStream {
    */
   #choose(current) {
     const now = performance.now();
-    if (!globalThis.document?.hidden) this.#visibleAt = now;
+    if (!globalThis.document?.hidden || host.isPlayground) this.#visibleAt = now;
     if (!this.#life || this.#life !== this.history.life || this.api.locked || now - this.#visibleAt > hiddenTimeout) return undefined;
     const usable = [...this.history.nodes.values()]
       .filter(({ id, responds, statusAt }) => responds && this.api.canReach(id) && statusAt > (this.#avoided.get(id) ?? -Infinity))

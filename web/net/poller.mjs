@@ -111,15 +111,16 @@ export class Poller {
    * another node if there is one.
    * @param {string} id
    * @param {'kill' | 'pause' | 'resume' | 'start' | 'status'} action
+   * @param {Api} [api] Sends the request.
    */
-  async control(id, action) {
+  async control(id, action, api = this.api) {
     const operator = this.operatorFor(id) ?? id;
     const silences = action === 'kill' || action === 'pause';
     const send = async () => {
       const sentAt = performance.now();
       const keepalive = action === 'start'; // A scenario restarts the node that it has killed even while its tab closes.
       /** @type {import('./api.mjs').Result<{state: string}>} */
-      const result = await this.api.request(operator, '/v1/control', { body: { node: id, action }, timeout: 60_000, keepalive });
+      const result = await api.request(operator, '/v1/control', { body: { node: id, action }, timeout: 60_000, keepalive });
       if (!result.ok) return result;
       const { state } = result.body;
       record(this.history, { type: 'process', id, state, commanded: silences, sentAt, at: performance.now() });
