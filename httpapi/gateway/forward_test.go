@@ -39,6 +39,9 @@ func TestGateway_DoesNotRepeatAWriteWhoseResponseWasLost(t *testing.T) {
 		if strings.Contains(got.body, `"code"`) {
 			w.t.Errorf("the response to a lost write has an error code, which would imply that the outcome is known: %s", got.body)
 		}
+		if got.header.Get("X-Leasehold-Not-Sent") != "" {
+			w.t.Errorf("the response to a lost write says that the write was not sent")
+		}
 		w.expect(200, `"accepted":2`, "GET /v1/registers/r", "")
 	})
 }
@@ -260,6 +263,10 @@ func TestNodes_PassesARequestToThatMember(t *testing.T) {
 		w.expect(200, `"id":"n4","address"`, "GET /nodes/n4/v1/status", "")
 		w.Crash(follower)
 		w.expect(502, "", "GET /nodes/"+follower+"/v1/status", "")
+		got = w.expect(502, "was not sent", "POST /nodes/"+follower+"/v1/acquire", alice)
+		if mark := got.header.Get("X-Leasehold-Not-Sent"); mark != "true" {
+			w.t.Errorf("a request for a crashed member got X-Leasehold-Not-Sent: %q, want true", mark)
+		}
 	})
 }
 

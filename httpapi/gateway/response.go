@@ -14,6 +14,9 @@ import (
 
 // This file has the responses that come from the gateway itself.
 
+// notSentHeader marks a 502 for a request that no node has executed. The web UI reads it.
+const notSentHeader = "X-Leasehold-Not-Sent"
+
 // refusal is an error that the gateway reports in the same form as a node does.
 type refusal struct{ wire.Problem }
 
@@ -25,10 +28,13 @@ func refusef(status int, code, format string, args ...any) *refusal {
 	}}
 }
 
-// writeError sends an error response. Any error other than a refusal is an unknown outcome, and gets
-// a 502 without a code. A node's 504 would be wrong, because it promises that a lookup is final.
+// writeError sends an error response. Any error other than a refusal gets a 502 without a code, which
+// means an unknown outcome. A node's 504 would be wrong, because it promises that a lookup is final.
 // Closing the connection would make browsers and some proxies repeat a write.
 func (g *gateway) writeError(w http.ResponseWriter, _ *http.Request, err error) {
+	if errors.Is(err, errNotSent) {
+		w.Header().Set(notSentHeader, "true")
+	}
 	e, refused := errors.AsType[*refusal](err)
 	if !refused {
 		g.write(w, http.StatusBadGateway, "text/plain; charset=utf-8", []byte(err.Error()+"\n"))

@@ -78,6 +78,9 @@ export const success = { ok: true, status: 200, body: null, node: '' };
 /** Stands for a redirect, which the web UI never follows. */
 export const redirected = failure(503, 'no_leader', 'The node is not the leader. Try again at the leader.');
 
+/** @type {(id: string) => Result<never>} The outcome of a request that has certainly reached no node. */
+export const notSent = (id) => failure(503, 'out_of_reach', `The web UI cannot reach ${id}, so the request was not sent. Try again.`);
+
 /** @param {Cluster} cluster */
 function noLeaderAdvice(cluster) {
   const why = whyNoQuorum(cluster);
@@ -249,6 +252,7 @@ export class Api {
     try {
       const response = await this.open(id, path, { ...options, signal: request.signal });
       if (response.type === 'opaqueredirect') return redirected;
+      if (response.headers.has('X-Leasehold-Not-Sent')) return notSent(id); // any other 502 is an unknown outcome
       const body = await response.json();
       const node = response.headers.get('X-Leasehold-Node') ?? id; // not readable from another origin
       return response.ok ? { ok: true, status: response.status, body, node } : { ok: false, status: response.status, body };

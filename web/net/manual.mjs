@@ -1,6 +1,7 @@
 // Drives nodes that run with --lab-manual, and switches a local cluster into and out of that mode.
 
-import { failure, sleep, success } from './api.mjs';
+import { host } from '../model/host.mjs';
+import { failure, notSent, sleep, success } from './api.mjs';
 import { advice } from './commands.mjs';
 import { faultDuration } from './faults.mjs';
 
@@ -57,6 +58,9 @@ export async function switchMode(poller, manual) {
 
   const operator = poller.operatorFor('');
   if (!operator) return failure(503, 'out_of_reach', 'No node that can restart the cluster responds.');
+  // To a browser, a node that has just failed looks like a lost response. In the playground, no node runs the command.
+  const probe = host.isPlayground ? success : await api.request(operator, '/v1/status');
+  if (probe.status === 0) return notSent(operator);
   const action = manual ? 'manual' : 'automatic';
   const late = () => nodes().filter((node) => !isSwitched(node) || node.status?.role === 'starting').map(({ id }) => id);
   poller.restarting = true;
@@ -67,7 +71,7 @@ export async function switchMode(poller, manual) {
     for (let waited = 0; late().length > 0; waited += checkPeriod) {
       if (waited >= switchTimeout) {
         const remedy = advice(api, 'Run “status” to see why.', 'The logs of those nodes may say why.');
-        const detail = `Not every node is in ${action} mode yet; the web UI is missing ${late().join(', ')}. ${remedy}`;
+        const detail = `Not every node is in ${action} mode yet; the web UI is still waiting for ${late().join(', ')}. ${remedy}`;
         return failure(504, 'not_switched', detail);
       }
       // While all nodes are down, no peer can report that a node is back.

@@ -7,6 +7,7 @@ import { clusterAt } from '../model/cluster.mjs';
 import { newHistory } from '../model/history.mjs';
 import { Api, sleep } from '../net/api.mjs';
 import { Fencing } from '../net/fencing.mjs';
+import { switchMode } from '../net/manual.mjs';
 import { Poller } from '../net/poller.mjs';
 import { notices } from '../view/header.mjs';
 import { fakeNodes } from './raftfixtures.mjs';
@@ -41,7 +42,8 @@ function start(t, down, login = false) {
     if (url === `${base}v1/status` && down.gateway === 'slow') await sleep(3000, signal);
     signal.throwIfAborted();
     if (down[id] === 'paused') await new Promise((_, reject) => signal.addEventListener('abort', reject));
-    if (!id || down[id]) return new Response('no response', { status: 502, headers });
+    if (!id || down[id]) return new Response('not sent', { status: 502, headers: { ...headers, 'X-Leasehold-Not-Sent': 'true' } });
+    if (route === 'control') return new Response('no response', { status: 502, headers });
     const { status, trace } = nodes.find((node) => node.id === id).poll(now, []);
     const peers = nodes.filter((node) => node.id !== id).map((node) => ({ id: node.id, address: `${node.id}:1`, reachable: !down[node.id] }));
     const body = { status: { ...status, peers }, trace: { ...trace.body, records: url.endsWith('=0') ? trace.body.records : [] }, log: { entries: [] }, cluster: { members: [] } }[route];
@@ -67,7 +69,7 @@ function start(t, down, login = false) {
     return clusterAt(history, now).nodes.map(({ presence }) => presence);
   };
   const notice = () => JSON.stringify(notices({ cluster: clusterAt(history, now), history, api, poller }));
-  return { history, advance, notice };
+  return { history, api, poller, advance, notice };
 }
 
 test('the web UI loads while a majority is down, and outlives the node that responded first', async (t) => {
@@ -111,6 +113,34 @@ test('a healthy node is not reported as silent while paused nodes block the conn
   assert.deepEqual(await advance(10_000), ['unreachable', 'unreachable', 'up', 'up', 'up']);
   assert.deepEqual(['n3', 'n4', 'n5'].flatMap((id) => history.nodes.get(id).outages), []);
 });
+
+test('a 502 is an unknown outcome, unless the gateway says that it has not sent the request', async (t) => {
+  const down = {};
+  const { api, advance } = start(t, down);
+  await advance(1000);
+  down.n1 = 'dead';
+  const results = await Promise.all(['n1', 'n2'].map((id) => api.request(id, '/v1/control', { body: {} })));
+  assert.deepEqual(results.map(({ body }) => body.code), ['out_of_reach', 'no_response']);
+});
+
+/** Switches the mode just after the node that would restart the cluster has failed. It returns the outcome, if there is one after some seconds. */
+async function switchAfterFailure(t, state) {
+  const down = {};
+  const { history, poller, advance } = start(t, down);
+  await advance(1000);
+  for (const { status } of history.nodes.values()) status.control = true;
+  down[poller.operatorFor('')] = state;
+  const outcome = switchMode(poller, true);
+  await advance(11_000);
+  return Promise.race([outcome, { body: { detail: 'The switch is still waiting.' } }]);
+}
+
+for (const state of ['dead', 'paused']) {
+  test(`a switch of the mode fails quickly if the chosen node is ${state}, and no poll has noticed that yet`, async (t) => {
+    const { body } = await switchAfterFailure(t, state);
+    assert.equal(body.detail, 'The web UI cannot reach n1, so the request was not sent. Try again.');
+  });
+}
 
 for (const [login, credentials] of [[false, 'omit'], [true, 'same-origin']]) {
   test(`polls ${login ? 'send cookies if the proxy requires a login' : 'use the connections for requests without cookies'}`, async (t) => {
