@@ -43,7 +43,7 @@ const maxRecords = 2000;
 export class Client {
   /**
    * Called after each confirmed renewal and each write, before the client does anything else.
-   * @type {(action: 'renew' | 'write') => void}
+   * @type {(action: 'renew' | 'write', result: Result<unknown>) => void}
    */
   after = () => {};
 
@@ -201,7 +201,7 @@ export class Client {
     if (result.ok) this.diary.written = [...this.diary.written, { index: result.body.index, value }].slice(-maxRecords);
     if (this.now.frozen || !this.#running) return; // it will wake up before its next write
     if (!result.ok && result.status === 412) this.#note({ state: 'idle', note: `The register rejected a write with token ${token}.` });
-    this.after('write');
+    this.after('write', result);
   }
 
   async #renew() {
@@ -216,7 +216,7 @@ export class Client {
     const result = await api.requestLeader('/v1/renew', { body, timeout: requestTimeout });
     if (result.ok) {
       this.#note({ confirmedAt: sentAt });
-      if (this.#running) this.after('renew');
+      if (this.#running) this.after('renew', result);
     } else if (result.status === 410 && !this.now.frozen) {
       this.#note({ state: 'idle', note: `The cluster refused to renew token ${token}.` });
     }

@@ -2,7 +2,7 @@
 // in one real run of about eleven seconds. The steps reveal the recording of that run piece by piece.
 
 import { storyAt } from '../model/fencing.mjs';
-import { duration } from '../model/words.mjs';
+import { capitalize, duration, failureText } from '../model/words.mjs';
 import { sleep } from '../net/api.mjs';
 import { demoName } from '../net/fencing.mjs';
 import { clientTTL } from '../net/fencingclient.mjs';
@@ -53,6 +53,7 @@ export const freeze = {
       await fencing.stopClients();
       Object.assign(fencing, { playback: null, sendsTokens });
     });
+    run.hindrance = () => (app.api.leader() ? '' : 'The web UI knows no leader at the moment.');
     await withTokens(app, run);
     await withoutTokens(app, run);
   },
@@ -128,7 +129,7 @@ async function begin(app, run, sendsTokens) {
     /** @type {Playback} */
     const playback = { recording: null, origin: start, t: start, stop: start + 2700, end: Infinity };
     fencing.playback = playback;
-    run.loss = () => (fencing.playback === playback ? fencing.clients.find(({ failure }) => failure)?.failure ?? '' : discarded);
+    run.loss = () => (fencing.playback === playback ? fencing.clients.map(setbackOf).find(Boolean) ?? '' : discarded);
     /** @type {Take} */
     const take = { alice, playback, lateWrite: null };
     direct(app, run, take);
@@ -138,6 +139,15 @@ async function begin(app, run, sendsTokens) {
     if (outcome.kind === 'granted') return take;
   }
   throw new ScenarioError(`The lease ${demoName} and its alternatives are in use. Stop the clients in your other tabs and try again.`);
+}
+
+/**
+ * Says why a client can no longer play its part, or returns ''. Only a client that has been frozen may lose the lease.
+ * @param {Client} client
+ */
+function setbackOf({ failure, diary: { holder, moments } }) {
+  const first = moments.find(({ frozen, note }) => frozen || note);
+  return first?.note ? `${capitalize(holder)} has lost the lease too early. ${first.note}` : failure;
 }
 
 /**
@@ -154,18 +164,19 @@ function direct({ events, fencing }, run, take) {
     await sleep(350, run.signal);
     if (alice.now.state === 'stopped') return;
     const bob = fencing.addClient();
-    bob.after = async (action) => {
-      if (action !== 'write' || ++bobWrites !== writesBeforeWake) return;
+    bob.after = async (action, result) => {
+      if (action !== 'write' || !result.ok || ++bobWrites !== writesBeforeWake) return;
       await sleep(600, run.signal);
       alice.wake();
     };
     bob.start();
   };
-  alice.after = (action) => {
+  alice.after = (action, result) => {
     if (action === 'renew' && ++renewals === renewalsBeforeFreeze) alice.freeze();
     if (action === 'write' && ++aliceWrites === 1) addBob();
     if (action !== 'write' || bobWrites < writesBeforeWake) return;
-    fencing.stopClients();
+    const isLogged = result.ok || result.status === 412;
+    fencing.stopClients(isLogged ? '' : `Alice’s late write has no result to show. ${failureText(result.body)}`);
     seal(fencing, take);
   };
   // The response to her last write and its event can arrive in either order.

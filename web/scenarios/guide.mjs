@@ -92,6 +92,9 @@ export class Run {
   /** Says what the run needs and has lost, which ends the run, or returns ''. A scenario replaces it when its needs change. */
   loss = () => '';
 
+  /** Says what may be delaying the run, or returns ''. Unlike a loss, it may pass, so only a timeout reports it. */
+  hindrance = () => '';
+
   #ended = new AbortController();
 
   /** @type {(choice: number) => void} */
@@ -158,7 +161,7 @@ export class Run {
       if (found) return /** @type {NonNullable<Exclude<T, false>>} */ (found);
       await sleep(50, this.signal);
     }
-    throw new ScenarioError(`The scenario timed out while waiting for ${what}.`);
+    throw new ScenarioError(`The scenario timed out while waiting for ${what}. ${this.hindrance()}`.trim());
   }
 
   /**
