@@ -1,7 +1,7 @@
 // Derives the state of the cluster at any time from the history.
 
 import { allNodes, lifeOf } from './history.mjs';
-import { outageAt } from './outages.mjs';
+import { endsProcess, outageAt } from './outages.mjs';
 import { snapshotAt } from './snapshots.mjs';
 import { initialState, stateAt, stepIndex } from './steps.mjs';
 
@@ -199,9 +199,6 @@ function nodeAt(history, node, t) {
   const staleFor = !outage && !restarting && ms - boot.knownUntil > overdue(node) ? ms - boot.knownUntil : 0;
   return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: inGap ? NaN : observed - step.contact, staleFor, late: ms > boot.knownUntil };
 }
-
-/** @param {Outage} outage */
-const endsProcess = ({ state }) => state === 'down' || state === 'stopped';
 
 /**
  * Reports whether the process that had a fault has ended, and the fault with it.

@@ -33,6 +33,7 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
 /**
  * A fault that ends early ends when it was last seen. The next status, at `endedBy`, no longer had it.
  * If that status has a new fault of the same kind, the old fault lasts until the new one begins, because no report shows a gap.
+ * For the same reason, a fault lasts until the crash if that status comes from a new process.
  * @typedef {{node: string, fault: Fault, from: number, to: number, listedAt: number, endedBy?: number}} FaultSpan
  */
 
@@ -352,14 +353,16 @@ function followFaults(history, { id: node, faults = [], uptime_ms: uptime }, pre
     if (span) Object.assign(span, { to, listedAt: at });
     else begun.push({ node, fault, from: to - fault.duration_ms, to, listedAt: at });
   }
-  const pause = history.nodes.get(node)?.outages.findLast(({ state }) => state === 'paused');
+  const outages = history.nodes.get(node)?.outages ?? [];
+  const pause = outages.findLast(({ state }) => state === 'paused');
   const resumedAt = pause && !restarted ? Math.min(pause.to, at) : -Infinity; // a paused node cannot end a fault
+  const crash = restarted ? outages.find(({ state, latest }) => state !== 'paused' && latest >= previousAt) : undefined;
   for (const span of active) {
     const endedEarly = restarted || (span.to > at && !faults.some(({ id }) => id === span.fault.id));
     if (!endedEarly) continue;
     const successor = restarted ? undefined : begun.find(({ fault }) => fault.fault === span.fault.fault);
-    const end = Math.max(previousAt, resumedAt, span.from + 1, successor?.from ?? -Infinity);
-    Object.assign(span, { to: Math.min(span.to, end), endedBy: successor ? undefined : at });
+    const end = Math.max(previousAt, resumedAt, span.from + 1, (successor ?? crash)?.from ?? -Infinity);
+    Object.assign(span, { to: Math.min(span.to, end), endedBy: successor || crash?.dated ? undefined : at });
   }
   if (begun.length > 0) history.faults = [...history.faults, ...begun].slice(-maxSpans);
 }

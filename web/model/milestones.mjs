@@ -3,7 +3,7 @@
 
 import { allNodes } from './history.mjs';
 import { endOf, isCutBetweenNodes, networkChanges, sameMoment } from './network.mjs';
-import { isEndDated } from './outages.mjs';
+import { endsProcess, isEndDated } from './outages.mjs';
 import { stepIndex, stepsBetween } from './steps.mjs';
 
 /** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
@@ -144,9 +144,21 @@ function ofOutages({ id: node, outages, boots }) {
     const wasLeader = boot ? boot.changes.findLast(({ ms }) => ms + boot.offset <= from)?.state.role === 'leader' : led && dated;
     const silent = /** @type {const} */ ({ kind: 'silent', t: from, node, state, commanded, wasLeader, bound: dated ? undefined : 'after' });
     if (outages[i + 1]?.from < to) return [silent];
-    const restarted = boots.some(({ offset }) => offset > from && offset <= to + sameMoment);
-    return [silent, { kind: 'returned', t: to, node, state, restarted, bound: isEndDated(boots, outages[i]) ? undefined : 'by' }];
+    const startedBy = endsProcess(outages[i]) ? outages[i + 1]?.from ?? Infinity : to + sameMoment;
+    const next = boots.find(({ offset }) => offset > from && offset <= startedBy);
+    if (next) return [silent, { kind: 'returned', node, state, restarted: true, ...startOf(next, from) }];
+    return [silent, { kind: 'returned', t: to, node, state, restarted: false, bound: isEndDated(boots, outages[i]) ? undefined : 'by' }];
   });
+}
+
+/**
+ * Returns when a process started. A slow poll gives only a range, whose beginning precedes all that the process has done.
+ * @param {Boot} boot
+ * @param {number} earliest
+ * @returns {{t: number, bound?: Bound}}
+ */
+function startOf({ id, offset, roundTrip }, earliest) {
+  return id && roundTrip > sameMoment ? { t: Math.max(earliest, offset - roundTrip / 2), bound: 'after' } : { t: offset };
 }
 
 /** @type {(history: History) => Milestone[]} */

@@ -39,6 +39,9 @@ export const precision = 3000;
 const maxOutages = 256;
 const shortestOutage = 500;
 
+/** @param {Outage} outage */
+export const endsProcess = ({ state }) => state === 'down' || state === 'stopped';
+
 /**
  * Notes that a node fell silent between two times.
  * @param {History} history
@@ -73,21 +76,27 @@ export function addRunning(node, t) {
 }
 
 /**
- * Recomputes the outages that steps since the given time can affect.
+ * Recomputes the ends of the outages, and the beginnings that steps since the given time can affect.
  * @param {History} history
  * @param {number} since
  */
 export function settleOutages(history, since) {
   for (const node of history.nodes.values()) {
     for (const outage of node.outages) {
-      if (outage.latest >= since) Object.assign(outage, beginningOf(history, node, outage));
-      if (outage.to >= since) outage.to = Math.min(outage.to, firstSignOfLife(node, outage));
+      // The browser may notice the end of a process only after the next process has started.
+      const next = endsProcess(outage) && node.boots.find((boot) => startsWithin(boot, outage));
+      if (next) Object.assign(outage, { latest: next.offset - 1, signs: {} });
+      if (next || outage.latest >= since) Object.assign(outage, beginningOf(history, node, outage));
+      outage.to = Math.min(outage.to, firstSignOfLife(node, outage)); // any poll can correct the offset of that sign
     }
     // If the trace continues without a break, only the browser had a problem.
     const restarted = (/** @type {Outage} */ { to }) => node.boots.some(({ offset }) => Math.abs(offset - to) < shortestOutage);
     node.outages = node.outages.filter((outage) => outage.state !== 'unreachable' || outage.to - outage.from > shortestOutage || restarted(outage));
   }
 }
+
+/** @type {(boot: Boot, outage: Outage) => boolean} Reports whether a process started between the bounds, and outlived them. */
+const startsWithin = ({ offset, knownUntil }, { earliest, latest }) => earliest < offset && offset <= latest && latest < offset + knownUntil;
 
 /**
  * A crash loses the node's unread records, but its peers have recorded what they received from it.

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 
 import { clusterAt } from '../model/cluster.mjs';
 import { record } from '../model/history.mjs';
-import { describe, plainText } from '../model/journal.mjs';
+import { describe, journal, plainText } from '../model/journal.mjs';
 import { milestones } from '../model/milestones.mjs';
 import { milestoneLabel } from '../view/cluster/lanes.mjs';
 import { headline } from '../view/header.mjs';
@@ -228,3 +228,19 @@ test('a cut from before the traces divides the nodes as it does now', () => {
   lab.poll();
   assert.deepEqual(lab.texts, ['1 link is cut: n1–n2.', 'n2 is cut off from n1 and n3.']);
 });
+
+for (const [name, downtime] of [['soon', 1], ['much later', 40]]) {
+  test(`faults end with the crash of their node and not before it, if the node restarts ${name}`, () => {
+    const lab = new Lab(3);
+    lab.cut('n1');
+    lab.cut('n1', ['clients']);
+    lab.poll();
+    lab.kill('n1');
+    lab.poll(downtime);
+    lab.start('n1');
+    lab.poll();
+    const lines = journal([], milestones(lab.history, lab.now), [], 0).toReversed().slice(2);
+    assert.deepEqual(lines.map((line) => describe(line).title), ['Down', 'Fault ended', 'Healed', 'Restarted']);
+    assert.deepEqual(lines.slice(1, 3).map(({ t, milestone }) => [t, milestone.bound]), [[lines[0].t, undefined], [lines[0].t, undefined]]);
+  });
+}

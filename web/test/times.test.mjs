@@ -105,6 +105,41 @@ test('a return is dated by the first record, and is only bounded by a poll', () 
   }
 });
 
+for (const [slow, before, after] of [['response', 1, 3000], ['request', 3000, 1]]) {
+  test(`a restart that only a poll with a slow ${slow} has dated is a bound, until a fast poll dates it`, () => {
+    const nodes = fakeNodes(3);
+    const history = pollAll(nodes, 100);
+    record(history, check('n3', 'stopped', 1000));
+    const n3 = Object.assign(nodes[2], { boot: 'boot-2', offset: 5000, records: [] });
+    n3.become(5010, 'follower');
+    n3.vote(5600, 3, 'n1');
+    heartbeats(nodes[0], [n3], 5700, 12_000);
+    record(history, n3.poll(8000, nodes.slice(0, 2), before, after));
+    const bounded = find(history, 'returned');
+    assert.deepEqual([bounded.restarted, bounded.bound], [true, 'after']);
+    assertBetween(bounded.t, 1000, 5001);
+
+    const dated = find(pollAll([n3], 12_000, history), 'returned');
+    assert.deepEqual([dated.restarted, dated.bound, dated.t], [true, undefined, 5000]);
+    assert.equal(clusterAt(history, 5600).nodes[2].presence, 'up');
+  });
+}
+
+test('a stop that the web UI notices only after the next start precedes that start', () => {
+  const nodes = fakeNodes(3);
+  heartbeats(nodes[0], [nodes[2]], 0, 1000);
+  const history = pollAll(nodes, 900);
+  record(history, check('n3', 'stopped', 2000));
+  const n3 = Object.assign(nodes[2], { boot: 'boot-2', offset: 1300, records: [] });
+  n3.become(1310, 'follower');
+  n3.vote(1900, 3, 'n1');
+  heartbeats(nodes[0], [n3], 1950, 3000);
+  pollAll(nodes, 3000, history);
+  assertBetween(find(history, 'silent').t, 900, 1002);
+  const { t, restarted, bound } = find(history, 'returned');
+  assert.deepEqual([t, restarted, bound], [1300, true, undefined]);
+});
+
 test('a partition that was healed between two distant polls has only a lower bound', () => {
   for (const [next, bound] of [[1200, undefined], [60_000, 'after']]) {
     const nodes = fakeNodes(3);
