@@ -17,14 +17,20 @@ import { h, render } from './dom.mjs';
  *   Returns an error message to keep the dialog open.
  */
 
+/** Browsers accept spaces as the content of a required field. They show the title if the pattern does not match. */
+const notBlank = { pattern: '\\s*\\S.*', title: 'This field needs more than spaces.' };
+
 /**
  * A labelled input for a form.
  * @param {string} label
  * @param {Props} input
  * @param {string} [unit]
  */
-export const formField = (label, input, unit) => h('label.form-field', null, label,
-  h('span.field', null, h('input', { autocomplete: 'off', spellcheck: 'false', ...input }), unit && h('span.dim', null, unit)));
+export function formField(label, input, unit) {
+  const isRequiredText = input.required && !input.type;
+  const props = { autocomplete: 'off', spellcheck: 'false', ...(isRequiredText ? notBlank : {}), ...input };
+  return h('label.form-field', null, label, h('span.field', null, h('input', props), unit && h('span.dim', null, unit)));
+}
 
 /** @param {HTMLFormElement} form */
 const valuesOf = (form) => Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)]));
