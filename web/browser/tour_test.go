@@ -161,6 +161,7 @@ func TestPlayground_TourPrintsWhatTheManualShows(t *testing.T) {
 			p.saveTourPicture(i+1, "replay")
 			p.enter("echo typed during a replay")
 			p.waitFor(visibleHeight + "(document.querySelector('.scrollback')) >= 60")
+			p.clickOn("#tour h3") // From the terminal, the Tab key would scroll through the whole web UI.
 		}
 	}
 	p.turnTo("Back", "Reject a stale write") // Later steps have added to its picture.
