@@ -117,15 +117,17 @@ func TestPlayground_TourKeepsItsPlaceInTheAddress(t *testing.T) {
 		t.Errorf("after the printed lines, the tour says %q, want no note", note)
 	}
 	p.checkAddress(3) // The student is still reading this step.
-	p.clickIn("#tour", "Next")
-	p.clickOn(".question .btn")
-	p.turnTo("Next", "Reject a stale write")
-	p.checkAddress(4)
 
 	// The browser's own button returns to the earlier view, but not to the earlier place.
-	p.waitFor("document.querySelector('main.view-fencing')")
-	eval[bool](p, "history.back(), true")
+	p.showView("Leases")
+	p.clickIn("#tour", "Next")
 	p.waitFor("document.querySelector('main.view-cluster')")
+	eval[bool](p, "history.back(), true")
+	p.waitFor("document.querySelector('main.view-leases')")
+	p.checkAddress(4)
+
+	p.clickOn(".question .btn")
+	p.turnTo("Next", "Reject a stale write")
 	p.turnTo("Back", "Acquire a lease")
 	p.checkAddress(4)
 
