@@ -5,7 +5,7 @@
 // All times are milliseconds on the browser's monotonic clock, unless a comment says otherwise.
 
 import { addEntries, addStored, forgetEntries } from './log.mjs';
-import { addOutage, addRunning, outageAt, settleOutages } from './outages.mjs';
+import { addOutage, addRunning, endsProcess, outageAt, settleOutages } from './outages.mjs';
 import { addCompaction } from './snapshots.mjs';
 import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './steps.mjs';
 
@@ -210,7 +210,6 @@ function addPoll(history, { sentAt, status, only, trace }) {
   if (!knowsMembers) status.peers?.forEach((peer) => ensureNode(history, peer));
 
   const node = ensureNode(history, status);
-  followFaults(history, status, previousAt, sentAt);
   followLinks(history, status, sentAt);
   let since = sentAt;
   if (trace) {
@@ -225,6 +224,7 @@ function addPoll(history, { sentAt, status, only, trace }) {
   }
   addCommands(history, node);
   settleOutages(history, since);
+  followFaults(history, status, previousAt, sentAt); // needs the settled time of a crash
 }
 
 /**
@@ -357,12 +357,13 @@ function followFaults(history, { id: node, faults = [], uptime_ms: uptime }, pre
   const pause = outages.findLast(({ state }) => state === 'paused');
   const resumedAt = pause && !restarted ? Math.min(pause.to, at) : -Infinity; // a paused node cannot end a fault
   const crash = restarted ? outages.find(({ state, latest }) => state !== 'paused' && latest >= previousAt) : undefined;
+  const isCrashDated = crash?.dated && endsProcess(crash); // an unreachable node may have kept running
   for (const span of active) {
     const endedEarly = restarted || (span.to > at && !faults.some(({ id }) => id === span.fault.id));
     if (!endedEarly) continue;
     const successor = restarted ? undefined : begun.find(({ fault }) => fault.fault === span.fault.fault);
     const end = Math.max(previousAt, resumedAt, span.from + 1, (successor ?? crash)?.from ?? -Infinity);
-    Object.assign(span, { to: Math.min(span.to, end), endedBy: successor || crash?.dated ? undefined : at });
+    Object.assign(span, { to: Math.min(span.to, end), endedBy: successor || isCrashDated ? undefined : at });
   }
   if (begun.length > 0) history.faults = [...history.faults, ...begun].slice(-maxSpans);
 }

@@ -139,13 +139,13 @@ function leaderBefore(boot, t) {
  * @returns {Milestone[]}
  */
 function ofOutages({ id: node, outages, boots }) {
-  return outages.flatMap(/** @returns {Milestone[]} */ ({ state, commanded, from, dated, led, to }, i) => {
+  return outages.flatMap(/** @returns {Milestone[]} */ ({ state, commanded, from, latest, dated, led, to }, i) => {
     const boot = boots.findLast(({ offset }) => offset <= from);
     const wasLeader = boot ? boot.changes.findLast(({ ms }) => ms + boot.offset <= from)?.state.role === 'leader' : led && dated;
     const silent = /** @type {const} */ ({ kind: 'silent', t: from, node, state, commanded, wasLeader, bound: dated ? undefined : 'after' });
     if (outages[i + 1]?.from < to) return [silent];
     const startedBy = endsProcess(outages[i]) ? outages[i + 1]?.from ?? Infinity : to + sameMoment;
-    const next = boots.find(({ offset }) => offset > from && offset <= startedBy);
+    const next = boots.find(({ offset, knownUntil }) => offset > from && offset <= startedBy && offset + knownUntil > latest);
     if (next) return [silent, { kind: 'returned', node, state, restarted: true, ...startOf(next, from) }];
     return [silent, { kind: 'returned', t: to, node, state, restarted: false, bound: isEndDated(boots, outages[i]) ? undefined : 'by' }];
   });

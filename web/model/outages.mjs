@@ -87,7 +87,9 @@ export function settleOutages(history, since) {
       const next = endsProcess(outage) && node.boots.find((boot) => startsWithin(boot, outage));
       if (next) Object.assign(outage, { latest: next.offset - 1, signs: {} });
       if (next || outage.latest >= since) Object.assign(outage, beginningOf(history, node, outage));
-      outage.to = Math.min(outage.to, firstSignOfLife(node, outage)); // any poll can correct the offset of that sign
+      // Any poll can correct the offset of the next process. After a pause, a correction could instead
+      // turn the last record before the pause into a sign of life.
+      if (outage.state !== 'paused' || outage.to >= since) outage.to = Math.min(outage.to, firstSignOfLife(node, outage));
     }
     // If the trace continues without a break, only the browser had a problem.
     const restarted = (/** @type {Outage} */ { to }) => node.boots.some(({ offset }) => Math.abs(offset - to) < shortestOutage);

@@ -140,6 +140,49 @@ test('a stop that the web UI notices only after the next start precedes that sta
   assert.deepEqual([t, restarted, bound], [1300, true, undefined]);
 });
 
+test('a later correction of the clock does not move the end of a pause', () => {
+  const nodes = fakeNodes(3);
+  nodes[0].call(nodes[1], { rpc: 'heartbeat', request_term: 2 }, [998, 998.1, 998.2]);
+  const history = pollAll(nodes, 900);
+  record(history, { type: 'process', id: 'n1', state: 'paused', commanded: true, sentAt: 990, at: 1002 });
+  heartbeats(nodes[0], nodes.slice(1), 11_000, 40_000);
+  pollAll(nodes, 12_000, history);
+  record(history, nodes[0].poll(40_000, nodes.slice(1), 1, 11));
+  assertBetween(find(history, 'returned').t, 11_000, 11_100);
+});
+
+test('a process that ends after one slow poll is not its own successor', () => {
+  const nodes = fakeNodes(3);
+  const history = pollAll(nodes.slice(0, 2), 100);
+  const n3 = Object.assign(nodes[2], { offset: 5000, records: [] });
+  n3.become(5010, 'follower');
+  record(history, n3.poll(5100, nodes.slice(0, 2), 1, 600));
+  record(history, check('n3', 'dead', 6000));
+  assert.equal(find(history, 'returned'), undefined);
+});
+
+/** Gives n3 a fault, reports its silence, and restarts it at a time. It returns the end of the fault. */
+function endOfFault(report, restartedAt) {
+  const nodes = fakeNodes(3);
+  const [n1, , n3] = nodes;
+  n3.faults = [{ id: 'f1', fault: 'cut', peers: ['clients'], duration_ms: 1e6, remaining_ms: 1e6 - 100 }];
+  heartbeats(n1, [n3], 0, restartedAt - 300);
+  const history = pollAll(nodes, 900);
+  record(history, report);
+  Object.assign(n3, { boot: 'boot-2', offset: restartedAt, records: [], faults: [] });
+  n3.become(restartedAt + 10, 'follower');
+  heartbeats(n1, [n3], restartedAt + 200, restartedAt + 1700);
+  return find(pollAll(nodes, restartedAt + 1700, history), 'fault-ended');
+}
+
+test('a fault ends before the next start, even if the web UI notices the stop only after that start', () => {
+  assertBetween(endOfFault(check('n3', 'stopped', 2000), 1300).t, 900, 1002);
+});
+
+test('the end of a fault is only a bound if its node was unreachable before the restart', () => {
+  assert.equal(endOfFault(silence('n3', 2500), 51_000).bound, 'after');
+});
+
 test('a partition that was healed between two distant polls has only a lower bound', () => {
   for (const [next, bound] of [[1200, undefined], [60_000, 'after']]) {
     const nodes = fakeNodes(3);
