@@ -40,6 +40,9 @@ const requestTimeout = 4000;
 const maxWait = 600_000;
 const maxRecords = 2000;
 
+/** The note of a client that gives up its grant before its first write, and then acquires the lease again. */
+export const unreadable = 'The register could not be read.';
+
 export class Client {
   /**
    * Called after each confirmed renewal and each write, before the client does anything else.
@@ -163,7 +166,7 @@ export class Client {
   /** Works until the client learns that it has lost the lease. */
   async #hold() {
     let counter = await this.#read();
-    if (counter === null) return this.#note({ state: 'idle', note: 'The register could not be read.' });
+    if (counter === null) return this.#note({ state: 'idle', note: unreadable });
     while (await this.#rest(workTime)) {
       const began = performance.now() - workTime;
       await this.#write(++counter);

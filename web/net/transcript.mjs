@@ -167,7 +167,7 @@ export class Transcript {
  * @param {Result<unknown> | null} result
  */
 export function responseText(result) {
-  if (!result?.status) return 'no response';
+  if (!result?.status || (!result.ok && result.body.code === 'out_of_reach')) return 'no response';
   if (result === redirected) return '307 not_leader';
   if (!result.ok) return `${result.status} ${result.body.code}`;
   const { token } = /** @type {{token?: number}} */ (result.body);

@@ -5,7 +5,7 @@ import { storyAt } from '../model/fencing.mjs';
 import { capitalize, duration, failureText } from '../model/words.mjs';
 import { sleep } from '../net/api.mjs';
 import { demoName } from '../net/fencing.mjs';
-import { clientTTL } from '../net/fencingclient.mjs';
+import { clientTTL, unreadable } from '../net/fencingclient.mjs';
 import { must, ScenarioError } from './guide.mjs';
 
 /** @import { App } from '../app.mjs' */
@@ -146,7 +146,7 @@ async function begin(app, run, sendsTokens) {
  * @param {Client} client
  */
 function setbackOf({ failure, diary: { holder, moments } }) {
-  const first = moments.find(({ frozen, note }) => frozen || note);
+  const first = moments.find(({ frozen, note }) => frozen || (note && note !== unreadable));
   return first?.note ? `${capitalize(holder)} has lost the lease too early. ${first.note}` : failure;
 }
 
@@ -171,13 +171,15 @@ function direct({ events, fencing }, run, take) {
     };
     bob.start();
   };
-  alice.after = (action, result) => {
+  alice.after = async (action, result) => {
     if (action === 'renew' && ++renewals === renewalsBeforeFreeze) alice.freeze();
     if (action === 'write' && ++aliceWrites === 1) addBob();
     if (action !== 'write' || bobWrites < writesBeforeWake) return;
-    const isLogged = result.ok || result.status === 412;
-    fencing.stopClients(isLogged ? '' : `Alice’s late write has no result to show. ${failureText(result.body)}`);
+    fencing.stopClients();
     seal(fencing, take);
+    if (result.ok || result.status === 412) return;
+    await sleep(clientTTL, run.signal); // The write may be in the log although its response was lost.
+    if (!take.lateWrite) alice.failure = `Alice’s late write has no result to show. ${failureText(result.body)}`;
   };
   // The response to her last write and its event can arrive in either order.
   run.defer(events.subscribe(() => alice.now.state === 'stopped' && seal(fencing, take)));

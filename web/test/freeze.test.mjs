@@ -20,6 +20,8 @@ class FakeCluster {
   gaps = [];
   recent = { all: () => [] };
   hasLeader = true;
+  losesRefusals = false;
+  failingReads;
   #listeners = new Set();
   #index = 3;
   #renewals = 0;
@@ -44,12 +46,17 @@ class FakeCluster {
 
   async requestLeader(path, { body, signal } = {}) {
     const route = path.split('/')[2];
+    if (route === 'requests' && this.failingReads === 0 && this.#renewals === 0) this.#holder = ''; // Alice gives up her first grant.
+    if (route === 'registers' && !body && this.failingReads > 0 && this.failingReads--) return lost;
     if (!body) return { ...success, body: { leases: { state: 'free', index: this.#index }, registers: { value: '0' }, requests: [] }[route] };
     const client = body.holder ?? (body.token === tokens.bob ? 'bob' : 'alice');
     const replaced = this.interfere({ route, client, holder: this.#holder }, this);
     if (replaced) return replaced;
     if (route === 'acquire') return this.#acquire(body, signal);
-    if (route === 'registers') return this.#write(client, body);
+    if (route === 'registers') {
+      const result = this.#write(client, body);
+      return this.losesRefusals && !result.ok ? lost : result;
+    }
     if (client === 'alice' && ++this.#renewals === 3) sleep(clientTTL).then(this.#aliceExpired.resolve);
     return this.#commit('renewed', body);
   }
@@ -93,6 +100,8 @@ async function play(t, interfere) {
 
 for (const [name, interfere, expected] of [
   ['finishes although the late write ends Alice’s lease', () => null, /^$/],
+  ['finishes if the late write is in the log, although its response is lost', (_, cluster) => { cluster.losesRefusals = true; }, /^$/],
+  ['finishes if Alice cannot read the register at first', (_, cluster) => { cluster.failingReads ??= 10; }, /^$/],
   ['ends when a renewal of Alice is refused', ({ route, client }) => route === 'renew' && client === 'alice' && refused,
     /^Alice has lost the lease too early\. The cluster refused to renew token 4\.$/],
   ['ends when Alice cannot renew within her TTL', ({ route }) => route === 'renew' && lost,
