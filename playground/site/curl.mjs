@@ -63,7 +63,7 @@ export function parseCurl(args) {
     headers.append(name, value);
   }
   const maxTime = values.m.at(-1) ?? '0'; // As in the real curl, 0 means no limit.
-  if (!/^\d{1,6}(\.\d+)?$/.test(maxTime)) throw new Error('The flag --max-time needs a number of seconds below a million, such as 5.');
+  if (!/^(\d{1,6}|\d{0,6}\.\d+)$/.test(maxTime)) throw new Error('The flag --max-time needs a number of seconds below a million, such as 5.');
   return { url, method, headers, body, follows: switches.includes('L'), showsHeaders: /[iv]/.test(switches), maxSeconds: Number(maxTime) };
 }
 

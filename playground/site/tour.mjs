@@ -4,7 +4,7 @@
 // block of commands that is not complete (see tourprogress.mjs). So the text explains only what has happened.
 // The student can read ahead, but can run only the current block, because each block relies on the blocks before it.
 //
-// While the tour is open, the address names the student's place, as in ?tour=7. A reload therefore resets that step.
+// The address names the student's place, as in ?tour=7. A reload therefore resets that step.
 
 import { parseRoute } from '../../web/model/route.mjs';
 import { storage } from '../../web/net/storage.mjs';
@@ -66,19 +66,19 @@ export class Tour {
   /** The position of the step that is shown. */
   #position = 0;
 
-  /** The position of the step that the student has come to. Reading ahead or back does not move it. */
+  /** The position of the step that the student has come to. It never moves back, and reading ahead does not move it. */
   #place = 0;
 
   /** The query that was last put into the address. */
   #query = location.search;
 
-  /** The query for a closed tour. */
+  /** The query for a closed tour that has not begun, or has ended. */
   #otherQuery = new URLSearchParams(location.search).has('tour') ? '' : location.search;
 
   /** @type {Progress} */
   #progress;
 
-  /** @type {CatchUp | null} Set while the earlier steps run. If they fail, it stays until the student turns to the current block. */
+  /** @type {CatchUp | null} Set if the tour has begun at a step that relies on earlier blocks. */
   #catchUp = null;
 
   /** @type {Map<number, number>} The student's choices, by the position of the step. */
@@ -163,13 +163,10 @@ export class Tour {
   /** Moves the student's place, and the address with it. */
   #updatePlace() {
     const { current, reached } = this.#progress;
-    const next = current?.position ?? this.#steps.length - 1;
-    const state = this.#catchUp?.state;
-    const takesOver = (state === 'stopped' || state === 'failed') && this.#position === next;
-    if (takesOver) this.#place = next;
-    if (takesOver || state === 'arrived') this.#catchUp = null;
-    this.#place = Math.max(this.#place, reached, Math.min(this.#position, next));
-    const query = this.isOpen ? `?tour=${this.#place + 1}` : this.#otherQuery;
+    const last = this.#steps.length - 1;
+    this.#place = Math.max(this.#place, reached, Math.min(this.#position, current?.position ?? last));
+    const isHalfway = reached > 0 && this.#place < last;
+    const query = this.isOpen || isHalfway ? `?tour=${this.#place + 1}` : this.#otherQuery;
     if (query !== this.#query) this.#setQuery(query);
   }
 
@@ -208,23 +205,24 @@ export class Tour {
 
   /** Says how the step relates to the current block and to the picture, and offers the reset if they may disagree. */
   #note() {
-    const { current, reached, warning, isIncomplete, hasOwnActions } = this.#progress;
+    const { current, reached, warning, isRunning, isIncomplete, hasOwnActions } = this.#progress;
     const own = hasOwnActions && 'After your own actions, the picture may differ from the text. ';
     const label = this.#position === this.#place ? 'Reset this step' : `Reset step ${this.#place + 1}`;
     const title = 'Start a new cluster, run the earlier steps on it, and keep your predictions';
-    const reset = h('button.reset', { key: 'reset', type: 'button', title, onclick: () => startNewCluster(this.#query) }, label);
+    const reset = h('button.reset', { key: 'reset', type: 'button', title, onclick: () => location.reload() }, label);
     const note = (/** @type {Child} */ sentence, isDoubtful = hasOwnActions) => [own, sentence, isDoubtful && [' ', reset]];
 
     if (this.#catchUp) {
       const { state, blocks, block } = this.#catchUp;
       if (state === 'running') return note(`Preparing step ${this.#place + 1}: block ${blocks.indexOf(block) + 1} of ${blocks.length} is running.`);
-      return note(h('span.bad', null, this.#linkTo(block.position), `: block ${block.number} ${state === 'stopped' ? 'was stopped' : 'has failed'}.`), true);
+      const isPending = block === current && !isRunning && this.#position !== block.position; // Its own step says more.
+      if (isPending) return note(h('span.bad', null, this.#linkTo(block.position), `: block ${block.number} ${state === 'stopped' ? 'was stopped' : 'has failed'}.`), true);
     }
     if (this.#position < reached) return note('You have passed this step. The picture may have moved on since then.');
     if (!current || this.#position < current.position) return note('');
     if (this.#position > current.position) return note([this.#linkTo(current.position), ', comes first.']);
     if (warning) return note(h('span.bad', null, warning), true);
-    return isIncomplete ? note('This block counts when all its commands have run as printed.', true) : note('');
+    return isIncomplete ? note('This block counts when it has run as printed.', true) : note('');
   }
 
   /** @param {number} position */

@@ -43,19 +43,20 @@ const failures = { finished: unexpected, failed: unexpected, stopped: 'These com
  * @property {boolean} isWhole Whether they include all of the block's commands.
  * @property {boolean} hasPrinted Whether they have also printed its example output.
  * @property {boolean} hasInput Whether any input has ended.
- * @property {number} [failsAt] When the wait for the result ends. It is set once an input has had all of the commands.
- * @property {string} [failure] What has gone wrong with the latest input, if that was the block as printed.
+ * @property {boolean} hasBegun Whether an input has had all of the commands, or some of them as printed.
+ * @property {number} failsAt When the wait for the result of all commands ends.
+ * @property {string} failure What has gone wrong with the latest input, if that was the block as printed.
  */
 
 /** @type {() => Attempt} */
-const newAttempt = () => ({ text: '', output: '', isWhole: false, hasPrinted: false, hasInput: false });
+const newAttempt = () => ({ text: '', output: '', isWhole: false, hasPrinted: false, hasInput: false, hasBegun: false, failsAt: 0, failure: '' });
 
 export class Progress {
   /** @type {(block: Element) => void} */
   oncomplete = () => {};
 
   /** Whether the student has run a command of their own, stopped a command, or acted on the cluster through the web UI. */
-  hasOwnActions;
+  hasOwnActions = false;
 
   /** @type {Block[]} */
   blocks;
@@ -73,7 +74,6 @@ export class Progress {
   constructor(app, terminal, steps) {
     this.terminal = terminal;
     this.facts = { app, log: app.events.recent, variables: terminal.session.variables };
-    this.hasOwnActions = terminal.script.manual;
     app.api.onwrite = () => { this.hasOwnActions = true; };
     this.blocks = steps.flatMap(({ title, elements }, position) =>
       elements.filter(isCommand).map((element, i) => ({ element, position, number: i + 1, expected: expectations[title]?.[i] ?? {} })));
@@ -83,10 +83,10 @@ export class Progress {
   get current() { return this.blocks.at(this.#completed); }
 
   /** The position of the latest step whose commands have run. */
-  get reached() { return this.blocks[this.#attempt.failsAt !== undefined ? this.#completed : this.#completed - 1]?.position ?? 0; }
+  get reached() { return this.blocks[this.#attempt.hasBegun ? this.#completed : this.#completed - 1]?.position ?? 0; }
 
   /** Whether the current block is running, or waiting for the log. */
-  get isRunning() { return performance.now() < (this.#attempt.failsAt ?? 0); }
+  get isRunning() { return performance.now() < this.#attempt.failsAt; }
 
   /** @type {(block: Element) => boolean} */
   isComplete(block) { return this.blocks.findIndex(({ element }) => element === block) < this.#completed; }
@@ -117,6 +117,7 @@ export class Progress {
     const isRun = hasCommands(current.element, text, variables);
     if (isRun) this.#attempt = { ...newAttempt(), failsAt: Infinity };
     const attempt = this.#attempt;
+    attempt.hasBegun ||= isRun || !isOwn;
     const ending = await ended;
     this.hasOwnActions ||= ending === 'stopped';
     attempt.hasInput = true;
@@ -140,7 +141,8 @@ export class Progress {
   get warning() {
     const { current, facts } = this;
     if (!current || this.isRunning) return '';
-    return wrongHolder(current.expected, facts) || (this.#attempt.failure ?? '');
+    if (this.terminal.script.manual) return 'The tour needs a cluster in automatic mode.';
+    return wrongHolder(current.expected, facts) || this.#attempt.failure;
   }
 
   /** Whether an input has ended without completing the current block. */

@@ -26,10 +26,10 @@ export const isQuestion = (element) => element.matches('ol');
 /** @type {(block: Element) => string} */
 export const commandsIn = (block) => block.textContent?.trim() ?? '';
 
-/** @type {(block: Element, text: string) => boolean} Reports whether each line of a text is exactly a line of a block. */
+/** @type {(block: Element, text: string) => boolean} Reports whether a text consists of consecutive lines of a block. */
 export function isAsPrinted(block, text) {
-  const lines = commandsIn(block).split('\n');
-  return text.split('\n').map((line) => line.trim()).every((line) => !line || lines.includes(line));
+  const lines = text.split('\n').map((line) => line.trim()).filter(Boolean);
+  return `\n${commandsIn(block)}\n`.includes(`\n${lines.join('\n')}\n`);
 }
 
 /**

@@ -46,11 +46,12 @@ test('curl accepts its flags in each of their forms', () => {
     '-sSL -i -X PUT -H "A: b" -d {} -m 2.5 localhost:8002/v1/x?y=1',
     'http://127.0.0.1:8002/v1/x?y=1 --noproxy * --location --include --request PUT --header A:b --json {} --max-time 2.5',
     '--url 127.0.0.1:8002/v1/x?y=1 --compressed -vLm 2.5 -X PUT -H A:b --data-binary {} | jq .',
-    '-LiXPUT -HA:b -m9 -m2.5 -sd{} 127.0.0.1:8002/v1/x?y=1',
+    '-LiXPUT -HA:b -m.9 -m2.5 -sd{} 127.0.0.1:8002/v1/x?y=1',
   ]) {
     const { url, headers, ...rest } = curl(line);
     assert.deepEqual([url.port + url.pathname + url.search, [...headers], rest], ['8002/v1/x?y=1', [['a', 'b']], { method: 'PUT', body: '{}', follows: true, showsHeaders: true, maxSeconds: 2.5 }], line);
   }
+  assert.equal(curl('-m .5 127.0.0.1:8001').maxSeconds, 0.5);
   assert.deepEqual(['', '-d ""'].map((flags) => curl(`${flags} 127.0.0.1:8001`).method), ['GET', 'POST']);
 });
 

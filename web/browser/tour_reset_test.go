@@ -109,7 +109,7 @@ func TestPlayground_TourKeepsItsPlaceInTheAddress(t *testing.T) {
 	p := openTourAt(t, "Find the token")
 	lines := p.texts(".commands code") // A line that is typed as printed is not the student's own command.
 	p.typeText(lines[0])
-	p.waitFor("document.querySelector('#tour .warning').textContent === 'This block counts when all its commands have run as printed. Reset this step'")
+	p.waitFor("document.querySelector('#tour .warning').textContent === 'This block counts when it has run as printed. Reset this step'")
 	p.typeText(lines[1])
 	p.waitForText("#terminal .output", "alice has token")
 	p.waitForText(".commands", "Done")
@@ -131,8 +131,9 @@ func TestPlayground_TourKeepsItsPlaceInTheAddress(t *testing.T) {
 	p.turnTo("Back", "Acquire a lease")
 	p.checkAddress(4)
 
-	p.enter("echo hello")
+	p.typeText("sleep 0.1")
 	p.waitForText("#tour .warning", "Reset step 4")
+	p.clickIn("#tour", "Close the tour")
 	p.reloadBy(func() { eval[bool](p, "location.reload(), true") })
 	p.awaitStep(4)
 	p.waitForText(".question [aria-pressed=true]", "1. ")
@@ -174,10 +175,11 @@ func TestPlayground_TourSurvivesInterruptionsOfItsCatchUp(t *testing.T) {
 	p.waitForText("#terminal .output", "ttl 5s")
 	p.clickIn("#terminal", "Stop")
 	p.waitForText("#tour .warning", "Step 4, “Let the lease expire”: block 1 was stopped. Reset this step")
-	p.checkAddress(6)
 	p.clickOn("#tour .warning a")
-	p.checkAddress(4)
+	p.waitForText("#tour .warning", "These commands were stopped. Reset step 6")
+	p.checkAddress(6)
 	p.completeStepsBefore("Write with a token")
+	p.waitForNoText("#tour .warning", "stopped")
 	p.runBlock()
 }
 
@@ -189,8 +191,19 @@ func TestPlayground_TourNamesTheBlockThatFailsItsCatchUp(t *testing.T) {
 	if inputs := p.texts("#terminal .typed"); len(inputs) != 1 || !eval[bool](p, "window.isFirst === true") {
 		t.Errorf("after the failure, the page has reloaded or has run %q, want only the first block", inputs)
 	}
+	p.clickOn("#tour .warning a")
+	p.waitFor("document.querySelector('#tour .warning').textContent === 'The tour needs a cluster in automatic mode. Reset step 3'")
+
+	// In manual mode, "Your commands" may be the solution of a puzzle.
+	if eval[bool](p, "dispatchEvent(new Event('beforeunload', { cancelable: true }))") {
+		t.Error("the reset would discard the commands of manual mode without asking")
+	}
+	eval[bool](p, "onbeforeunload = null, true")
 	p.clickReset()
 	p.awaitStep(3)
+
+	p.typeText(strings.Join(slices.Repeat(p.texts(".commands code")[:1], 2), "\n")) // The block prints this line only once.
+	p.waitForText("#tour .warning", ownActions)
 }
 
 // hiddenTab imitates a tab in the background, which draws no frames, and runs its timers only once per second.

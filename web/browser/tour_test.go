@@ -183,7 +183,7 @@ func TestPlayground_TourAcceptsAnEditedBlockOnlyWithAllItsCommands(t *testing.T)
 	}
 	p.runInstead("leasehold register put draft 'by alice, too late'; leasehold register get draft")
 	p.waitForText("#terminal .output", "value by alice, too late")
-	p.waitForText("#tour .warning", ownActions+". This block counts when all its commands have run as printed. Reset this step")
+	p.waitForText("#tour .warning", ownActions+". This block counts when it has run as printed. Reset this step")
 	p.clickIn("#tour", "Edit")
 	p.waitFor("document.activeElement.value.endsWith('get draft')")
 	p.press("; leasehold renew; echo '<b>edited</b>'\r") // A block continues after a failure.
@@ -261,7 +261,7 @@ func TestPlayground_TourNamesTheEntryThatGaveBobTheLease(t *testing.T) {
 		p.press("leasehold renew --holder alice --token $ALICE --ttl 5s jobs/nightly; echo renewed; sleep 9999; \r")
 		p.waitForText("#terminal .output", "renewed")
 		p.clickIn("#terminal", "Stop")
-		p.waitForText("#tour .warning", "This block counts when all its commands have run as printed.")
+		p.waitForText("#tour .warning", "This block counts when it has run as printed.")
 		eventually(t, func() error {
 			if p.enter("leasehold list"); strings.Contains(p.terminalOutput(), "alice") {
 				return errors.New("alice still holds the lease")
