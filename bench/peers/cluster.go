@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"leasehold/internal/process"
 )
@@ -80,6 +81,15 @@ func (c *cluster) startNode(node int) error {
 		}
 	})
 	return nil
+}
+
+// cpuTime returns the processor time that the running nodes have used. It is 0 except on Linux.
+func (c *cluster) cpuTime() (total time.Duration) {
+	for _, p := range c.processes {
+		stat, _ := process.StatOf(p.PID())
+		total += stat.CPUTime
+	}
+	return total
 }
 
 // crash kills a node and returns when its process has exited.

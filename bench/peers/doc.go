@@ -7,14 +7,17 @@
 //
 // A peer is one of the three systems. A work is a workload, an operation that the clients repeat.
 // A run measures one workload with a given number of clients, and its rate is in operations per
-// second. Every peer is measured in every round, so a machine that slows down affects all peers.
-// Other load on the machine changes the ratios between the peers as well as the rates.
+// second. On Linux, a run also measures its cost: the processor time of all nodes per operation,
+// which the table shows in parentheses. The cost includes background work, such as heartbeats.
 //
-// The clients are goroutines of one program and use each peer's usual Go client. By default,
-// leasehold clients share requests, etcd clients share a connection, and each ZooKeeper client has
-// its own connection. With -separate they share nothing, except in a failover. The nodes use their
-// default settings, and all of them fsync before they respond. delay.go can slow down their disks and
-// the links between them.
+// Every peer is measured in every round, so a machine that slows down affects all peers. Other load
+// on the machine changes the ratios between the peers as well as the rates. A workload is measured
+// only after its rate has stopped rising, which warmup.go decides.
+//
+// The clients are goroutines of one program, use each peer's usual Go client, and connect to the
+// leader. By default, leasehold clients share requests, and the clients of etcd and ZooKeeper share a
+// connection. With -separate they share nothing. The nodes use their default settings, and all of
+// them fsync before they confirm a write. delay.go can slow down their disks and the links between them.
 //
 // # Differences between the workloads
 //
@@ -29,6 +32,9 @@
 // In cycle, the etcd and ZooKeeper clients already have their lease or session, which would
 // otherwise cost two more log entries. The responses of leasehold and etcd contain the fencing
 // token. A ZooKeeper client would need an extra read to get it, and this benchmark omits that read.
+// Only leasehold checks that a release comes from the holder.
+//
+// In queue, etcd and ZooKeeper run the lock recipes of their Go clients.
 //
 // # Failover
 //
@@ -41,18 +47,18 @@
 // A trial counts only if the node reported that it led just before the signal, and another node
 // then leads in a later term. The table shows how many trials counted.
 //
-// Two choices keep client timeouts from deciding the result:
+// Three choices keep client timeouts from deciding the result:
 //
 //   - A probe does not wait for earlier probes, so it needs no timeout, and all clients keep their
-//     defaults. The gap therefore says when service resumes. An individual call that was sent to the
-//     failed leader can take longer.
+//     default timeouts. The gap therefore says when service resumes. An individual call that was sent
+//     to the failed leader can take longer.
 //   - Clients get only the addresses of the followers. That is the best case for etcd and ZooKeeper,
 //     whose clients are then never connected to a frozen node. The client of leasehold is redirected
 //     to the leader, and has to notice the failure itself.
+//   - ZooKeeper's Go client tries the servers again after 5 ms, instead of sleeping for a second.
 //
-// The gap includes the client's own pauses. ZooKeeper's Go client sleeps for a second after it has
-// tried every server, which can be most of its gap after a crash. ZooKeeper has the timers of its
-// sample configuration, so followers wait 10 s (syncLimit × tickTime) for a frozen leader.
+// ZooKeeper has the timers of its sample configuration, so followers wait 10 s (syncLimit × tickTime)
+// for a frozen leader. A node that was restarted after a crash is not warmed up again.
 //
 // # Baseline
 //

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
@@ -60,28 +61,53 @@ func (etcd) status(ctx context.Context, server string) (status, error) {
 
 // etcdClient keeps one etcd lease for its whole lifetime, and attaches its locks to that lease.
 type etcdClient struct {
-	api     *clientv3.Client
-	session *concurrency.Session
-	lock    *concurrency.Mutex
+	api      *clientv3.Client
+	session  *concurrency.Session
+	lock     *concurrency.Mutex                      // the lock from the last call of queue, or nil
+	renewals etcdserverpb.Lease_LeaseKeepAliveClient // opened by the first renewal
 }
 
-// acquire needs one transaction if the lock is free.
-func (c *etcdClient) acquire(ctx context.Context, name string) error { return c.queue(ctx, name) }
+// acquire only creates a key. A Mutex would also search for other waiters.
+func (c *etcdClient) acquire(ctx context.Context, name string) error {
+	free := clientv3.Compare(clientv3.CreateRevision(name), "=", 0)
+	put := clientv3.OpPut(name, "", clientv3.WithLease(c.session.Lease()))
+	response, err := c.api.Txn(ctx).If(free).Then(put).Commit()
+	if err == nil && !response.Succeeded {
+		return fmt.Errorf("key %q already exists", name)
+	}
+	return err
+}
 
 func (c *etcdClient) queue(ctx context.Context, name string) error {
 	c.lock = concurrency.NewMutex(c.session, name)
 	return c.lock.Lock(ctx)
 }
 
-func (c *etcdClient) renew(ctx context.Context, _ string) error {
-	_, err := c.api.KeepAliveOnce(ctx, c.session.Lease())
+// renew keeps its stream open, as a session does. KeepAliveOnce would open one for each renewal.
+func (c *etcdClient) renew(context.Context, string) (err error) {
+	if c.renewals == nil {
+		if c.renewals, err = clientv3.RetryLeaseClient(c.api).LeaseKeepAlive(c.api.Ctx()); err != nil {
+			return err
+		}
+	}
+	if err := c.renewals.Send(&etcdserverpb.LeaseKeepAliveRequest{ID: int64(c.session.Lease())}); err != nil {
+		return err
+	}
+	response, err := c.renewals.Recv()
+	if err == nil && response.TTL <= 0 {
+		return concurrency.ErrSessionExpired
+	}
 	return err
 }
 
-func (c *etcdClient) release(ctx context.Context, _ string) error { return c.lock.Unlock(ctx) }
-
-func (c *etcdClient) probe(ctx context.Context, name string) error {
-	return concurrency.NewMutex(c.session, name).Lock(ctx)
+func (c *etcdClient) release(ctx context.Context, name string) error {
+	if c.lock != nil {
+		return c.lock.Unlock(ctx)
+	}
+	_, err := c.api.Delete(ctx, name)
+	return err
 }
+
+func (c *etcdClient) probe(ctx context.Context, name string) error { return c.acquire(ctx, name) }
 
 func (c *etcdClient) close() { c.session.Close() }

@@ -34,12 +34,22 @@ func statuses(ctx context.Context, p peer, servers ...string) ([]status, error) 
 	return all, nil
 }
 
-// healthyLeader returns the node that leads, provided that all others follow in the same term and
-// have applied the same entries.
-func healthyLeader(all []status) (int, error) {
+// anyLeader returns a node that leads. Unlike healthyLeader, it accepts a new cluster of ZooKeeper,
+// whose followers report neither a term nor a position before the first write.
+func anyLeader(all []status) (int, error) {
 	leader := slices.IndexFunc(all, func(s status) bool { return s.leads })
 	if leader < 0 {
 		return 0, fmt.Errorf("no node is the leader: %+v", all)
+	}
+	return leader, nil
+}
+
+// healthyLeader returns the node that leads, provided that all others follow in the same term and
+// have applied the same entries.
+func healthyLeader(all []status) (int, error) {
+	leader, err := anyLeader(all)
+	if err != nil {
+		return 0, err
 	}
 	for node, s := range all {
 		if node != leader && s != (status{term: all[leader].term, applied: all[leader].applied}) {
@@ -49,12 +59,12 @@ func healthyLeader(all []status) (int, error) {
 	return leader, nil
 }
 
-// awaitHealthy waits until all nodes have caught up with one leader, and returns that leader.
-func (c *cluster) awaitHealthy(ctx context.Context) (leader int, err error) {
+// await waits until all nodes report their status and find accepts it, and returns the leader.
+func (c *cluster) await(ctx context.Context, find func([]status) (int, error)) (leader int, err error) {
 	for deadline := time.Now().Add(healthTimeout); time.Now().Before(deadline); {
 		var all []status
 		if all, err = statuses(ctx, c.peer, c.ports.addresses(forClients)...); err == nil {
-			if leader, err = healthyLeader(all); err == nil {
+			if leader, err = find(all); err == nil {
 				return leader, nil
 			}
 		}

@@ -175,7 +175,7 @@ func (c benchCluster) check(err error) {
 
 // leader waits until all nodes have caught up with one leader, and returns that leader.
 func (c benchCluster) leader() int {
-	leader, err := c.awaitHealthy(c.ctx)
+	leader, err := c.await(c.ctx, healthyLeader)
 	c.check(err)
 	return leader
 }

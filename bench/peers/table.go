@@ -9,9 +9,13 @@ import (
 	"golang.org/x/text/message"
 )
 
-// results holds the measurements of all rounds for each table cell: rates per second, or gaps in
-// milliseconds.
-type results map[cell][]float64
+// results holds the measurements of all rounds for each table cell.
+type results map[cell][]measurement
+
+type measurement struct {
+	value float64 // a rate per second, or a gap in milliseconds
+	cost  float64 // processor time of all nodes per operation, in µs; 0 if it was not measured
+}
 
 type cell struct {
 	row     string
@@ -103,9 +107,13 @@ func (t table) row(found results, label string, clients int) string {
 	cells := []string{label, fmt.Sprint(clients)}
 	medians := make(map[string]float64)
 	for _, p := range t.peers {
-		values := found[cell{label, clients, p}]
+		var values, costs []float64
+		for _, m := range found[cell{label, clients, p}] {
+			values = append(values, m.value)
+			costs = append(costs, m.cost)
+		}
 		medians[p] = median(values)
-		cells = append(cells, t.summary(values))
+		cells = append(cells, t.summary(values, median(costs)))
 	}
 	for _, r := range t.ratios {
 		cells = append(cells, t.compare(medians, r.peers))
@@ -113,12 +121,14 @@ func (t table) row(found results, label string, clients int) string {
 	return line(cells)
 }
 
-func (t table) summary(values []float64) string {
+func (t table) summary(values []float64, cost float64) string {
 	switch {
 	case median(values) == 0:
 		return missing
 	case t.gaps:
 		return english.Sprintf("%.0f (%.0f–%.0f; %d)", median(values), slices.Min(values), slices.Max(values), len(values))
+	case cost > 0:
+		return english.Sprintf("%.0f (%.0f µs)", median(values), cost)
 	}
 	return english.Sprintf("%.0f", median(values))
 }

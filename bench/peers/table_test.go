@@ -2,26 +2,34 @@ package main
 
 import "testing"
 
+// values returns measurements without a cost.
+func values(all ...float64) (found []measurement) {
+	for _, value := range all {
+		found = append(found, measurement{value: value})
+	}
+	return found
+}
+
 func TestTables_CompareWhatWasMeasured(t *testing.T) {
 	cycle, crash := works[0].counts, faults[0].label
 	found := results{
-		{cycle, 1, "etcd"}:       {300, 100, 1200},
-		{cycle, 1, "ZooKeeper"}:  {200},
-		{cycle, 1, "leasehold"}:  {400, 500},
-		{cycle, 1, "baseline"}:   {500},
-		{cycle, 64, "leasehold"}: {12345},
-		{crash, 1, "etcd"}:       {1600, 1100, 1300},
-		{crash, 1, "ZooKeeper"}:  {1050},
-		{crash, 1, "leasehold"}:  {20, 40},
-		{crash, 1, "baseline"}:   {900},
-		{crash, 64, "etcd"}:      {1500},
-		{crash, 64, "leasehold"}: {100},
+		{cycle, 1, "etcd"}:       {{300, 1500}, {100, 4000}, {1200, 900}},
+		{cycle, 1, "ZooKeeper"}:  values(200),
+		{cycle, 1, "leasehold"}:  values(400, 500),
+		{cycle, 1, "baseline"}:   values(500),
+		{cycle, 64, "leasehold"}: values(12345),
+		{crash, 1, "etcd"}:       values(1600, 1100, 1300),
+		{crash, 1, "ZooKeeper"}:  values(1050),
+		{crash, 1, "leasehold"}:  values(20, 40),
+		{crash, 1, "baseline"}:   values(900),
+		{crash, 64, "etcd"}:      values(1500),
+		{crash, 64, "leasehold"}: values(100),
 	}
 	for line, want := range map[string]string{
 		"-works cycle,crash -clients 1,64 -busy 1,64": `
 | work | clients | etcd | ZooKeeper | leasehold | leasehold / best other |
 |---|---|---|---|---|---|
-| acquire + release, cycles/s | 1 | 300 | 200 | 450 | 1.50 |
+| acquire + release, cycles/s | 1 | 300 (1,500 µs) | 200 | 450 | 1.50 |
 | acquire + release, cycles/s | 64 | – | – | 12,345 | – |
 
 | gap in ms: median (range; trials) | busy clients | etcd | ZooKeeper | leasehold | best other / leasehold |
@@ -32,7 +40,7 @@ func TestTables_CompareWhatWasMeasured(t *testing.T) {
 		"-works cycle -clients 1 -peers etcd,leasehold -baseline old": `
 | work | clients | etcd | leasehold | baseline | leasehold / best other | leasehold / baseline |
 |---|---|---|---|---|---|---|
-| acquire + release, cycles/s | 1 | 300 | 450 | 500 | 1.50 | 0.90 |
+| acquire + release, cycles/s | 1 | 300 (1,500 µs) | 450 | 500 | 1.50 | 0.90 |
 `,
 		"-works crash -peers leasehold -baseline old": `
 | gap in ms: median (range; trials) | busy clients | leasehold | baseline | baseline / leasehold |
@@ -42,7 +50,7 @@ func TestTables_CompareWhatWasMeasured(t *testing.T) {
 		"-works cycle -clients 1 -peers etcd": `
 | work | clients | etcd |
 |---|---|---|
-| acquire + release, cycles/s | 1 | 300 |
+| acquire + release, cycles/s | 1 | 300 (1,500 µs) |
 `,
 	} {
 		c, err := parseLine(line)

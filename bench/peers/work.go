@@ -45,14 +45,31 @@ const (
 	runTimeout = 30 * time.Second // time allowed for a run's setup and cleanup
 )
 
-// run runs a workload with count clients, and returns their total rate in operations per second. It
-// stops at the first step that fails.
-func run(ctx context.Context, p peer, servers []string, w work, count int, measured time.Duration) (rate float64, err error) {
+// A target is the cluster that a run measures.
+type target struct {
+	peer    peer
+	server  string               // the address to which all clients connect
+	cpuTime func() time.Duration // the processor time that the nodes have used so far
+}
+
+// runOnLeader runs a workload with clients that connect to the leader. The clients of leasehold
+// always end up there, while a follower of etcd or ZooKeeper would have to forward their writes.
+func (c *cluster) runOnLeader(ctx context.Context, w work, count int, measured time.Duration) (measurement, error) {
+	leader, err := c.await(ctx, anyLeader)
+	if err != nil {
+		return measurement{}, err
+	}
+	return target{c.peer, c.ports.address(leader, forClients), c.cpuTime}.run(ctx, w, count, measured)
+}
+
+// run runs a workload with count clients, and measures their total rate and its cost. It stops at
+// the first step that fails.
+func (t target) run(ctx context.Context, w work, count int, measured time.Duration) (measurement, error) {
 	ctx, cancel := context.WithTimeout(ctx, settle+measured+runTimeout)
 	defer cancel()
-	clients, err := p.connect(ctx, servers, count)
+	clients, err := t.peer.connect(ctx, []string{t.server}, count)
 	if err != nil {
-		return 0, err
+		return measurement{}, err
 	}
 	// Use a new name, because an earlier run that failed may have left leases behind.
 	lease := fmt.Sprintf("%s-%d", w.name, time.Now().UnixNano())
@@ -70,13 +87,27 @@ func run(ctx context.Context, p peer, servers []string, w work, count int, measu
 	defer all(func(c client, _ context.Context, _ string) error { c.close(); return nil })
 
 	if err := all(w.before); err != nil {
-		return 0, err
+		return measurement{}, err
 	}
 	var done atomic.Int64
-	if err := all(w.between(time.Now().Add(settle), measured, &done)); err != nil {
-		return 0, err
+	begin := time.Now().Add(settle)
+	g, running := errgroup.WithContext(ctx)
+	g.Go(func() error { return all(w.between(begin, measured, &done)) })
+	used := t.cpuTimeBetween(running, begin, measured)
+	if err := g.Wait(); err != nil {
+		return measurement{}, err
 	}
-	return float64(done.Load()) / measured.Seconds(), all(w.after)
+	operations := float64(done.Load())
+	m := measurement{value: operations / measured.Seconds(), cost: float64(used.Microseconds()) / max(operations, 1)}
+	return m, all(w.after)
+}
+
+// cpuTimeBetween waits for the measured period, and returns the processor time that the nodes used in it.
+func (t target) cpuTimeBetween(ctx context.Context, begin time.Time, measured time.Duration) time.Duration {
+	sleep(ctx, time.Until(begin))
+	before := t.cpuTime()
+	sleep(ctx, time.Until(begin.Add(measured)))
+	return t.cpuTime() - before
 }
 
 // between returns a step that repeats the workload until the measured period ends. The step adds

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,10 +12,11 @@ import (
 // fake is a peer, and its own client, whose calls take 10 ms.
 type fake struct {
 	client
-	script   string // the shell command that a node runs
-	fails    error
-	onProbe  func(ctx context.Context) error
-	onStatus func(server string) status
+	script    string // the shell command that a node runs
+	fails     error
+	onConnect func(servers []string)
+	onProbe   func(ctx context.Context) error
+	onStatus  func(server string) status
 }
 
 func (fake) String() string { return "fake" }
@@ -25,7 +27,10 @@ func (f fake) command(ports, int, string) ([]string, error) {
 	return []string{"sh", "-c", f.script}, nil
 }
 
-func (f fake) connect(_ context.Context, _ []string, count int) ([]client, error) {
+func (f fake) connect(_ context.Context, servers []string, count int) ([]client, error) {
+	if f.onConnect != nil {
+		f.onConnect(servers)
+	}
 	return open(count, func() (client, error) { return f, nil })
 }
 
@@ -42,15 +47,44 @@ func (f fake) release(context.Context, string) error     { time.Sleep(10 * time.
 func (f fake) probe(ctx context.Context, _ string) error { return f.onProbe(ctx) }
 func (f fake) close()                                    {}
 
-// A rate is what all clients have done in the time measured, and no more.
+// A rate is what all clients have done in the time measured, and no more. The same holds for its cost.
 func TestRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if rate, err := run(t.Context(), fake{}, nil, works[0], 4, 2*time.Second); rate != 200 || err != nil {
-			t.Errorf("4 clients with cycles of 20 ms do %v/s, %v; want 200", rate, err)
+		began := time.Now()
+		// The nodes use a whole processor while the load settles, and then half of one.
+		cpuTime := func() time.Duration { return (time.Since(began) + min(time.Since(began), settle)) / 2 }
+		got, err := target{peer: fake{}, cpuTime: cpuTime}.run(t.Context(), works[0], 4, 2*time.Second)
+		if want := (measurement{value: 200, cost: 2500}); got != want || err != nil {
+			t.Errorf("4 clients with cycles of 20 ms measure %+v, %v; want %+v", got, err, want)
 		}
+
+		began = time.Now()
 		full := errors.New("full")
-		if _, err := run(t.Context(), fake{fails: full}, nil, works[0], 4, time.Second); !errors.Is(err, full) {
-			t.Errorf("a run with a failed acquire ends with %v", err)
+		_, err = target{peer: fake{fails: full}, cpuTime: cpuTime}.run(t.Context(), works[0], 4, time.Hour)
+		if took := time.Since(began); !errors.Is(err, full) || took > time.Second {
+			t.Errorf("a run with a failed acquire ends after %v with %v; want it to end immediately with %v", took, err, full)
 		}
 	})
+}
+
+func TestRunOnLeader_ConnectsOnlyToTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []string
+		c := ledBySecondNode(fake{onConnect: func(servers []string) { got = servers }})
+		_, err := c.runOnLeader(t.Context(), works[0], 1, time.Second)
+		if want := []string{threeNodes.address(1, forClients)}; !slices.Equal(got, want) || err != nil {
+			t.Errorf("the client connects to %v, %v; want %v", got, err, want)
+		}
+	})
+}
+
+// ledBySecondNode returns a cluster without processes, whose followers have not applied an entry yet.
+func ledBySecondNode(f fake) *cluster {
+	f.onStatus = func(server string) status {
+		if server == threeNodes.address(1, forClients) {
+			return status{leads: true, term: 1, applied: 1}
+		}
+		return status{}
+	}
+	return &cluster{peer: f, ports: threeNodes}
 }

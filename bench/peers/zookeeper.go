@@ -39,19 +39,33 @@ func (z zookeeper) command(ports ports, node int, dir string) ([]string, error) 
 }
 
 func (zookeeper) connect(ctx context.Context, servers []string, count int) ([]client, error) {
-	return open(count, func() (client, error) {
-		conn, events, err := zk.Connect(servers, ttl, zk.WithLogger(log.New(io.Discard, "", 0)))
-		if err != nil {
-			return nil, err
+	hosts := eagerHosts{zk.NewDNSHostProvider(), ctx}
+	shared, events, err := zk.Connect(servers, ttl, zk.WithHostProvider(hosts), zk.WithLogger(log.New(io.Discard, "", 0)))
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, shared.Close) // the calls of package zk take no context
+	for event := range events {
+		if event.State == zk.StateHasSession {
+			return open(count, func() (client, error) { return &zookeeperClient{conn: shared}, nil })
 		}
-		context.AfterFunc(ctx, conn.Close) // the calls of package zk take no context
-		for event := range events {
-			if event.State == zk.StateHasSession {
-				return &zookeeperClient{conn: conn}, nil
-			}
-		}
-		return nil, context.Cause(ctx)
-	})
+	}
+	return nil, context.Cause(ctx)
+}
+
+// eagerHosts makes a client try the servers again after probeInterval, until ctx ends. Package zk
+// would sleep for a second, which would be most of the gap after a crash.
+type eagerHosts struct {
+	zk.HostProvider
+	ctx context.Context
+}
+
+func (h eagerHosts) Next() (server string, pause bool) {
+	server, triedAll := h.HostProvider.Next()
+	if triedAll && !sleep(h.ctx, probeInterval) {
+		return server, true // Package zk notices only during its pause that it has been closed.
+	}
+	return server, false
 }
 
 // status sends the command srvr. zk.FLWSrvr does the same, but rejects the version line of some builds.
@@ -83,7 +97,7 @@ func parseSrvr(response string) (status, error) {
 	return status{leads: mode == "leader", term: zxid >> 32, applied: zxid}, nil
 }
 
-// zookeeperClient keeps one session for its whole lifetime. Its ephemeral znodes are deleted when
+// zookeeperClient uses one session for its whole lifetime. Its ephemeral znodes are deleted when
 // the session ends.
 type zookeeperClient struct {
 	conn *zk.Conn
