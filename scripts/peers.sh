@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares leasehold with etcd and ZooKeeper on this machine, and prints two Markdown tables:
-# operations per second, and the outage after the leader fails. A run takes about 10 minutes, and longer
+# operations per second, and the outage after the leader fails. A run takes about 30 minutes, and longer
 # the first time because it builds etcd. Keep the machine otherwise idle.
 #
 # Environment variables, with their defaults:
@@ -12,7 +12,7 @@
 #   SEPARATE   1 gives each client its own connections, like a separate program ("0")
 #   FLUSH      a time that is added to every flush, such as 2ms; needs strace (none)
 #   RTT        a time that is added to every round trip between nodes (none);
-#              neither delay works with zookeeper, crash or freeze
+#              neither delay works with crash or freeze
 #   ROUNDS     the number of times each system is measured ("3")
 #   WORKS      the workloads, see bench/peers/doc.go ("cycle renew queue crash freeze")
 #   CLIENTS    the client counts for cycle and renew, one run each ("1 64 256");
@@ -68,7 +68,7 @@ build_etcd() {
 } >&2
 mkdir -p "$repo/data"
 tell_if_in_memory "$repo/data" >&2
-port=$(free_base_port $((3 * nodes)))
+port=$(free_base_port $((4 * nodes)))
 exec "$repo/bin/peers" -etcd "$etcd" -zookeeper "$zookeeper" -leasehold "$binary" -port "$port" -dir "$repo/data" \
   -peers "$peers" -nodes "$nodes" -tls="${TLS:-0}" ${BASELINE:+-baseline "$BASELINE"} ${BUSY:+-busy "$BUSY"} ${TRIALS:+-trials "$TRIALS"} \
   -separate="${SEPARATE:-0}" ${FLUSH:+-flush "$FLUSH"} ${RTT:+-rtt "$RTT"} \

@@ -83,13 +83,15 @@ func (c *cluster) startNode(node int) error {
 	return nil
 }
 
-// cpuTime returns the processor time that the running nodes have used. It is 0 except on Linux.
-func (c *cluster) cpuTime() (total time.Duration) {
+// cpuTime returns the processor time that the running nodes and this program have used. Both are 0
+// except on Linux.
+func (c *cluster) cpuTime() (nodes, load time.Duration) {
 	for _, p := range c.processes {
 		stat, _ := process.StatOf(p.PID())
-		total += stat.CPUTime
+		nodes += stat.CPUTime
 	}
-	return total
+	own, _ := process.StatOf(os.Getpid())
+	return nodes, own.CPUTime
 }
 
 // crash kills a node and returns when its process has exited.

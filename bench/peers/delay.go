@@ -25,9 +25,10 @@ type slowDisk struct {
 
 func (s slowDisk) command(ports ports, node int, dir string) ([]string, error) {
 	// With -D, the node and not strace is the child of this program. With --seccomp-bpf, the other
-	// system calls keep their speed.
+	// system calls keep their speed, but only in a thread that has already made a traced call. Most
+	// threads of a JVM never flush, so strace also traces gettid, which each thread calls as it starts.
 	strace := []string{
-		"strace", "-D", "-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=fsync,fdatasync",
+		"strace", "-D", "-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=fsync,fdatasync,gettid",
 		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", s.delay.Microseconds()),
 	}
 	args, err := s.peer.command(ports, node, dir)

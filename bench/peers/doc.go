@@ -7,17 +7,19 @@
 //
 // A peer is one of the three systems. A work is a workload, an operation that the clients repeat.
 // A run measures one workload with a given number of clients, and its rate is in operations per
-// second. On Linux, a run also measures its cost: the processor time of all nodes per operation,
-// which the table shows in parentheses. The cost includes background work, such as heartbeats.
+// second. On Linux, a run also measures the processor time per operation of all nodes, and of the
+// load, which is this program. Both include background work: the heartbeats of the nodes, and the
+// relays that delay.go runs in this program.
 //
-// Every peer is measured in every round, so a machine that slows down affects all peers. Other load
-// on the machine changes the ratios between the peers as well as the rates. A workload is measured
-// only after its rate has stopped rising, which warmup.go decides.
+// Every peer is measured in every round, so a slowdown of the machine that lasts for a round affects
+// all peers. A shorter slowdown, or other load on the machine, changes the ratios between the peers.
+// A workload is measured only after its rate has stopped rising, which warmup.go decides.
 //
-// The clients are goroutines of one program, use each peer's usual Go client, and connect to the
-// leader. By default, leasehold clients share requests, and the clients of etcd and ZooKeeper share a
-// connection. With -separate they share nothing. The nodes use their default settings, and all of
-// them fsync before they confirm a write. delay.go can slow down their disks and the links between them.
+// The clients are goroutines of one program, and use each peer's usual Go client. They connect to
+// the leader, except in a failover. By default, leasehold clients share requests, etcd clients share
+// a connection, and each ZooKeeper client has its own connection. With -separate they share nothing.
+// The nodes are not tuned, and all of them fsync before they confirm a write. delay.go can slow down
+// their disks and the links between them.
 //
 // # Differences between the workloads
 //
@@ -31,10 +33,11 @@
 //
 // In cycle, the etcd and ZooKeeper clients already have their lease or session, which would
 // otherwise cost two more log entries. The responses of leasehold and etcd contain the fencing
-// token. A ZooKeeper client would need an extra read to get it, and this benchmark omits that read.
+// token. ZooKeeper's Go client would need an extra read to get it, and this benchmark omits that read.
 // Only leasehold checks that a release comes from the holder.
 //
-// In queue, etcd and ZooKeeper run the lock recipes of their Go clients.
+// In queue, etcd and ZooKeeper run the lock recipes of their Go clients. Everywhere else, the clients
+// make single calls. leasehold always uses client.API, so no lease is renewed in the background.
 //
 // # Failover
 //
@@ -57,8 +60,8 @@
 //     to the leader, and has to notice the failure itself.
 //   - ZooKeeper's Go client tries the servers again after 5 ms, instead of sleeping for a second.
 //
-// ZooKeeper has the timers of its sample configuration, so followers wait 10 s (syncLimit × tickTime)
-// for a frozen leader. A node that was restarted after a crash is not warmed up again.
+// The nodes keep their default timeouts, which for ZooKeeper are the ones of its sample configuration.
+// A node that was restarted after a crash is not warmed up again.
 //
 // # Baseline
 //

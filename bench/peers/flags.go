@@ -37,7 +37,7 @@ func parse(flags *flag.FlagSet, args []string) (c comparison, err error) {
 	baseline := flags.String("baseline", "", "`path` of a second leasehold binary to compare with")
 	useTLS := flags.Bool("tls", false, "run leasehold and the baseline with TLS")
 	flags.IntVar(&c.ports.nodes, "nodes", 3, "`number` of nodes in each cluster")
-	flags.IntVar(&c.ports.base, "port", 20000, "base `port`; the three ports per node that follow it must be free")
+	flags.IntVar(&c.ports.base, "port", 20000, "base `port`; the four ports per node that follow it must be free")
 	flags.DurationVar(&c.delays.flush, "flush", 0, "time that is added to every flush; needs strace")
 	flags.DurationVar(&c.delays.roundTrip, "rtt", 0, "time that is added to every round trip between nodes")
 	flags.BoolVar(&c.separate, "separate", false, "give each client its own connections, like a separate program")
@@ -85,25 +85,10 @@ func parse(flags *flag.FlagSet, args []string) (c comparison, err error) {
 	if c.works, c.faults, err = chooseWorks(list(*names), counts); err != nil {
 		return c, err
 	}
-	return c, c.checkDelays()
-}
-
-// checkDelays refuses what the delays would distort. For example, a relay would hide a crash.
-func (c comparison) checkDelays() error {
-	switch {
-	case c.delays == delays{}:
-		return nil
-	case len(c.faults) > 0:
-		return errors.New("crash and freeze cannot be measured with delays; set WORKS='cycle renew queue'")
-	case slices.ContainsFunc(c.peers, isZooKeeper):
-		return errors.New("only etcd and leasehold can be measured with delays; set PEERS='etcd leasehold'")
+	if c.delays != (delays{}) && len(c.faults) > 0 { // A relay would hide a crash.
+		return c, errors.New("crash and freeze cannot be measured with delays; set WORKS='cycle renew queue'")
 	}
-	return nil
-}
-
-func isZooKeeper(p peer) bool {
-	_, ok := p.(zookeeper)
-	return ok
+	return c, nil
 }
 
 // list splits text at spaces and commas.

@@ -40,19 +40,19 @@ func TestParse_AppliesNodesAndTLSToBothPrograms(t *testing.T) {
 
 func TestParse_NamesTheCauseOfBadInput(t *testing.T) {
 	for line, want := range map[string]string{
-		"-peers etcd,consul":      `unknown peer "consul"`,
-		"-peers ,":                "peers is empty",
-		"-works crash,pause":      `unknown workload "pause"`,
-		"-works ,":                "workloads is empty",
-		"-nodes 2":                "at least 3",
-		"-trials 0":               "must be positive",
-		"-rtt -1ms":               "must not be negative",
-		"-rtt 1ms":                "cannot be measured with delays",
-		"-flush 1ms -works cycle": "only etcd and leasehold",
-		"-busy -1":                `clients "-1"`,
-		"-busy ,":                 "clients is empty",
-		"-clients 0":              `clients "0"`,
-		"crash":                   `unexpected argument "crash"`,
+		"-peers etcd,consul": `unknown peer "consul"`,
+		"-peers ,":           "peers is empty",
+		"-works crash,pause": `unknown workload "pause"`,
+		"-works ,":           "workloads is empty",
+		"-nodes 2":           "at least 3",
+		"-trials 0":          "must be positive",
+		"-rtt -1ms":          "must not be negative",
+		"-rtt 1ms":           "cannot be measured with delays",
+		"-flush 1ms":         "cannot be measured with delays",
+		"-busy -1":           `clients "-1"`,
+		"-busy ,":            "clients is empty",
+		"-clients 0":         `clients "0"`,
+		"crash":              `unexpected argument "crash"`,
 	} {
 		if _, err := parseLine(line); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got error %v, want %q", line, err, want)

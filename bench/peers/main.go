@@ -66,16 +66,15 @@ func (c comparison) measure(ctx context.Context, p peer, found results) error {
 			return err
 		}
 	}
-	// The faults need warm nodes too, and a queue alone makes too few writes to warm them up quickly.
-	cycle := works[0]
-	if err := cluster.warmUp(ctx, cycle); err != nil {
-		return err
+	// The faults need warm nodes too, and a queue makes too few writes to warm them up quickly.
+	if cycle := works[0]; len(c.works) == 0 || c.works[0].name != cycle.name {
+		if err := cluster.warmUp(ctx, cycle); err != nil {
+			return err
+		}
 	}
 	for _, w := range c.works {
-		if w.name != cycle.name {
-			if err := cluster.warmUp(ctx, w); err != nil {
-				return err
-			}
+		if err := cluster.warmUp(ctx, w); err != nil {
+			return err
 		}
 		for _, clients := range w.clients {
 			m, err := cluster.runOnLeader(ctx, w, clients, c.measured)
@@ -109,6 +108,6 @@ func (r results) record(of cell, m measurement, err error) {
 		log.Printf("  %s, %d clients: LEFT OUT, because it failed: %v", of.row, of.clients, err)
 		return
 	}
-	log.Printf("  %s, %d clients: %.0f", of.row, of.clients, m.value)
+	log.Printf("  %s, %d clients: %v", of.row, of.clients, m)
 	r[of] = append(r[of], m)
 }

@@ -49,8 +49,8 @@ type ports struct {
 const (
 	forClients = iota
 	forNodes
-	forElections
-	forRelay = forElections // Only ZooKeeper has a port for elections, and it cannot use relays.
+	forElections // only in ZooKeeper
+	forRelay
 )
 
 func (p ports) port(node, use int) int { return p.base + 1 + p.nodes*use + node }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +15,16 @@ type results map[cell][]measurement
 
 type measurement struct {
 	value float64 // a rate per second, or a gap in milliseconds
-	cost  float64 // processor time of all nodes per operation, in µs; 0 if it was not measured
+	// nodes and load are the processor time per operation, in µs, of all nodes and of this program.
+	// They are 0 if they were not measured.
+	nodes, load float64
+}
+
+func (m measurement) String() string {
+	if m.nodes == 0 {
+		return english.Sprintf("%.0f", m.value)
+	}
+	return english.Sprintf("%.0f (%.0f + %.0f)", m.value, m.nodes, m.load)
 }
 
 type cell struct {
@@ -35,7 +45,7 @@ func (c comparison) tables(found results) string {
 	var tables []string
 	if len(c.works) > 0 {
 		t := newTable(c.peers, false)
-		text := t.header("work", "clients")
+		text := t.header("rate (processor µs each: nodes + load)", "clients")
 		for _, w := range c.works {
 			for _, clients := range w.clients {
 				text += t.row(found, w.counts, clients)
@@ -107,13 +117,9 @@ func (t table) row(found results, label string, clients int) string {
 	cells := []string{label, fmt.Sprint(clients)}
 	medians := make(map[string]float64)
 	for _, p := range t.peers {
-		var values, costs []float64
-		for _, m := range found[cell{label, clients, p}] {
-			values = append(values, m.value)
-			costs = append(costs, m.cost)
-		}
-		medians[p] = median(values)
-		cells = append(cells, t.summary(values, median(costs)))
+		all := found[cell{label, clients, p}]
+		medians[p] = medianOfEach(all).value
+		cells = append(cells, t.summary(all))
 	}
 	for _, r := range t.ratios {
 		cells = append(cells, t.compare(medians, r.peers))
@@ -121,16 +127,16 @@ func (t table) row(found results, label string, clients int) string {
 	return line(cells)
 }
 
-func (t table) summary(values []float64, cost float64) string {
-	switch {
-	case median(values) == 0:
+func (t table) summary(all []measurement) string {
+	switch m := medianOfEach(all); {
+	case m.value == 0:
 		return missing
 	case t.gaps:
-		return english.Sprintf("%.0f (%.0f–%.0f; %d)", median(values), slices.Min(values), slices.Max(values), len(values))
-	case cost > 0:
-		return english.Sprintf("%.0f (%.0f µs)", median(values), cost)
+		byValue := func(a, b measurement) int { return cmp.Compare(a.value, b.value) }
+		return english.Sprintf("%v (%v–%v; %d)", m, slices.MinFunc(all, byValue), slices.MaxFunc(all, byValue), len(all))
+	default:
+		return m.String()
 	}
-	return english.Sprintf("%.0f", median(values))
 }
 
 // compare returns how many times better leasehold is than the best of the others that were measured.
@@ -152,6 +158,17 @@ func (t table) compare(medians map[string]float64, others []string) string {
 }
 
 func line(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
+
+// medianOfEach returns the median of each field.
+func medianOfEach(all []measurement) measurement {
+	var values, nodes, load []float64
+	for _, m := range all {
+		values = append(values, m.value)
+		nodes = append(nodes, m.nodes)
+		load = append(load, m.load)
+	}
+	return measurement{median(values), median(nodes), median(load)}
+}
 
 // median returns the median of values, or 0 if there are none.
 func median(values []float64) float64 {

@@ -13,7 +13,7 @@ func values(all ...float64) (found []measurement) {
 func TestTables_CompareWhatWasMeasured(t *testing.T) {
 	cycle, crash := works[0].counts, faults[0].label
 	found := results{
-		{cycle, 1, "etcd"}:       {{300, 1500}, {100, 4000}, {1200, 900}},
+		{cycle, 1, "etcd"}:       {{300, 1500, 10}, {100, 4000, 30}, {1200, 900, 20}},
 		{cycle, 1, "ZooKeeper"}:  values(200),
 		{cycle, 1, "leasehold"}:  values(400, 500),
 		{cycle, 1, "baseline"}:   values(500),
@@ -27,9 +27,9 @@ func TestTables_CompareWhatWasMeasured(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"-works cycle,crash -clients 1,64 -busy 1,64": `
-| work | clients | etcd | ZooKeeper | leasehold | leasehold / best other |
+| rate (processor µs each: nodes + load) | clients | etcd | ZooKeeper | leasehold | leasehold / best other |
 |---|---|---|---|---|---|
-| acquire + release, cycles/s | 1 | 300 (1,500 µs) | 200 | 450 | 1.50 |
+| acquire + release, cycles/s | 1 | 300 (1,500 + 20) | 200 | 450 | 1.50 |
 | acquire + release, cycles/s | 64 | – | – | 12,345 | – |
 
 | gap in ms: median (range; trials) | busy clients | etcd | ZooKeeper | leasehold | best other / leasehold |
@@ -38,9 +38,9 @@ func TestTables_CompareWhatWasMeasured(t *testing.T) {
 | crashed leader (kill -9) | 64 | 1,500 (1,500–1,500; 1) | – | 100 (100–100; 1) | 15.00 |
 `,
 		"-works cycle -clients 1 -peers etcd,leasehold -baseline old": `
-| work | clients | etcd | leasehold | baseline | leasehold / best other | leasehold / baseline |
+| rate (processor µs each: nodes + load) | clients | etcd | leasehold | baseline | leasehold / best other | leasehold / baseline |
 |---|---|---|---|---|---|---|
-| acquire + release, cycles/s | 1 | 300 (1,500 µs) | 450 | 500 | 1.50 | 0.90 |
+| acquire + release, cycles/s | 1 | 300 (1,500 + 20) | 450 | 500 | 1.50 | 0.90 |
 `,
 		"-works crash -peers leasehold -baseline old": `
 | gap in ms: median (range; trials) | busy clients | leasehold | baseline | baseline / leasehold |
@@ -48,9 +48,9 @@ func TestTables_CompareWhatWasMeasured(t *testing.T) {
 | crashed leader (kill -9) | 1 | 30 (20–40; 2) | 900 (900–900; 1) | 30.00 |
 `,
 		"-works cycle -clients 1 -peers etcd": `
-| work | clients | etcd |
+| rate (processor µs each: nodes + load) | clients | etcd |
 |---|---|---|
-| acquire + release, cycles/s | 1 | 300 (1,500 µs) |
+| acquire + release, cycles/s | 1 | 300 (1,500 + 20) |
 `,
 	} {
 		c, err := parseLine(line)

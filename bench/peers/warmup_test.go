@@ -7,9 +7,9 @@ import (
 )
 
 // A JVM's rate rises in steps. On a slower machine, each step and each pause takes more runs.
-func TestMayStillRise_OutlastsPausesOnAnyMachine(t *testing.T) {
+func TestMayStillRise_OutlastsPausesOnSlowerMachines(t *testing.T) {
 	steps := []float64{500, 1200, 1400, 1400, 1500, 1800, 2000, 2300, 400, 1900, 2400, 2800, 3000, 4000}
-	for _, slowness := range []int{1, 2, 5} {
+	for _, slowness := range []int{1, 2, 5, 9} {
 		var rates []float64
 		for mayStillRise(rates) {
 			rates = append(rates, steps[min(len(rates)/slowness, len(steps)-1)])

@@ -48,8 +48,8 @@ const (
 // A target is the cluster that a run measures.
 type target struct {
 	peer    peer
-	server  string               // the address to which all clients connect
-	cpuTime func() time.Duration // the processor time that the nodes have used so far
+	server  string                             // the address to which all clients connect
+	cpuTime func() (nodes, load time.Duration) // the processor time that has been used so far
 }
 
 // runOnLeader runs a workload with clients that connect to the leader. The clients of leasehold
@@ -93,21 +93,16 @@ func (t target) run(ctx context.Context, w work, count int, measured time.Durati
 	begin := time.Now().Add(settle)
 	g, running := errgroup.WithContext(ctx)
 	g.Go(func() error { return all(w.between(begin, measured, &done)) })
-	used := t.cpuTimeBetween(running, begin, measured)
+	sleep(running, time.Until(begin))
+	nodesBefore, loadBefore := t.cpuTime()
+	sleep(running, time.Until(begin.Add(measured)))
+	nodes, load := t.cpuTime()
 	if err := g.Wait(); err != nil {
 		return measurement{}, err
 	}
 	operations := float64(done.Load())
-	m := measurement{value: operations / measured.Seconds(), cost: float64(used.Microseconds()) / max(operations, 1)}
-	return m, all(w.after)
-}
-
-// cpuTimeBetween waits for the measured period, and returns the processor time that the nodes used in it.
-func (t target) cpuTimeBetween(ctx context.Context, begin time.Time, measured time.Duration) time.Duration {
-	sleep(ctx, time.Until(begin))
-	before := t.cpuTime()
-	sleep(ctx, time.Until(begin.Add(measured)))
-	return t.cpuTime() - before
+	each := func(used time.Duration) float64 { return float64(used.Microseconds()) / max(operations, 1) }
+	return measurement{operations / measured.Seconds(), each(nodes - nodesBefore), each(load - loadBefore)}, all(w.after)
 }
 
 // between returns a step that repeats the workload until the measured period ends. The step adds

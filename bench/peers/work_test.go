@@ -51,10 +51,13 @@ func (f fake) close()                                    {}
 func TestRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		// The nodes use a whole processor while the load settles, and then half of one.
-		cpuTime := func() time.Duration { return (time.Since(began) + min(time.Since(began), settle)) / 2 }
+		// The nodes use a whole processor until the measurement begins, and then half of one.
+		cpuTime := func() (nodes, load time.Duration) {
+			elapsed := time.Since(began)
+			return (elapsed + min(elapsed, settle)) / 2, elapsed / 10
+		}
 		got, err := target{peer: fake{}, cpuTime: cpuTime}.run(t.Context(), works[0], 4, 2*time.Second)
-		if want := (measurement{value: 200, cost: 2500}); got != want || err != nil {
+		if want := (measurement{value: 200, nodes: 2500, load: 500}); got != want || err != nil {
 			t.Errorf("4 clients with cycles of 20 ms measure %+v, %v; want %+v", got, err, want)
 		}
 

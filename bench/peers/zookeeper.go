@@ -28,7 +28,9 @@ func (z zookeeper) command(ports ports, node int, dir string) ([]string, error) 
 	var config strings.Builder
 	fmt.Fprintf(&config, "dataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\n", dir, ports.port(node, forClients))
 	config.WriteString("tickTime=2000\ninitLimit=10\nsyncLimit=5\nmaxClientCnxns=0\nadmin.enableServer=false\n")
-	for i, address := range ports.addresses(forNodes) {
+	members := ports.advertised(z)
+	members[node] = ports.address(node, forNodes) // A node listens on its own entry, so that cannot be a relay.
+	for i, address := range members {
 		fmt.Fprintf(&config, "server.%d=%s:%d\n", i+1, address, ports.port(i, forElections))
 	}
 	file := filepath.Join(dir, "zoo.cfg")
@@ -38,19 +40,23 @@ func (z zookeeper) command(ports ports, node int, dir string) ([]string, error) 
 	)
 }
 
+// connect gives each client its own connection and session. A shared session would be slower, because
+// ZooKeeper keeps the requests of a session in order.
 func (zookeeper) connect(ctx context.Context, servers []string, count int) ([]client, error) {
-	hosts := eagerHosts{zk.NewDNSHostProvider(), ctx}
-	shared, events, err := zk.Connect(servers, ttl, zk.WithHostProvider(hosts), zk.WithLogger(log.New(io.Discard, "", 0)))
-	if err != nil {
-		return nil, err
-	}
-	context.AfterFunc(ctx, shared.Close) // the calls of package zk take no context
-	for event := range events {
-		if event.State == zk.StateHasSession {
-			return open(count, func() (client, error) { return &zookeeperClient{conn: shared}, nil })
+	return open(count, func() (client, error) {
+		hosts := eagerHosts{zk.NewDNSHostProvider(), ctx}
+		conn, events, err := zk.Connect(servers, ttl, zk.WithHostProvider(hosts), zk.WithLogger(log.New(io.Discard, "", 0)))
+		if err != nil {
+			return nil, err
 		}
-	}
-	return nil, context.Cause(ctx)
+		context.AfterFunc(ctx, conn.Close) // the calls of package zk take no context
+		for event := range events {
+			if event.State == zk.StateHasSession {
+				return &zookeeperClient{conn: conn}, nil
+			}
+		}
+		return nil, context.Cause(ctx)
+	})
 }
 
 // eagerHosts makes a client try the servers again after probeInterval, until ctx ends. Package zk
@@ -97,7 +103,7 @@ func parseSrvr(response string) (status, error) {
 	return status{leads: mode == "leader", term: zxid >> 32, applied: zxid}, nil
 }
 
-// zookeeperClient uses one session for its whole lifetime. Its ephemeral znodes are deleted when
+// zookeeperClient keeps one session for its whole lifetime. Its ephemeral znodes are deleted when
 // the session ends.
 type zookeeperClient struct {
 	conn *zk.Conn
