@@ -9,7 +9,7 @@
 // A run measures one workload with a given number of clients, and its rate is in operations per
 // second. On Linux, a run also measures the processor time per operation of all nodes, and of the
 // load, which is this program. Both include background work: the heartbeats of the nodes, and the
-// relays that delay.go runs in this program.
+// relays that delay.go runs in this program. Neither includes strace, which delays the flushes.
 //
 // Every peer is measured in every round, so a slowdown of the machine that lasts for a round affects
 // all peers. A shorter slowdown, or other load on the machine, changes the ratios between the peers.
@@ -18,8 +18,9 @@
 // The clients are goroutines of one program, and use each peer's usual Go client. They connect to
 // the leader, except in a failover. By default, leasehold clients share requests, etcd clients share
 // a connection, and each ZooKeeper client has its own connection. With -separate they share nothing.
-// The nodes are not tuned, and all of them fsync before they confirm a write. delay.go can slow down
-// their disks and the links between them.
+// The nodes keep their default settings, apart from logging and ZooKeeper's limits on connections.
+// All of them fsync before they confirm a write. delay.go can slow down their disks and the links
+// between them.
 //
 // # Differences between the workloads
 //
@@ -36,8 +37,9 @@
 // token. ZooKeeper's Go client would need an extra read to get it, and this benchmark omits that read.
 // Only leasehold checks that a release comes from the holder.
 //
-// In queue, etcd and ZooKeeper run the lock recipes of their Go clients. Everywhere else, the clients
-// make single calls. leasehold always uses client.API, so no lease is renewed in the background.
+// In queue, etcd and ZooKeeper run the lock recipes of their Go clients. In the other workloads, each
+// step is one request. The clients of leasehold use client.API, which lacks the timers and the
+// background renewals of client.Client.
 //
 // # Failover
 //

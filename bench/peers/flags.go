@@ -85,7 +85,8 @@ func parse(flags *flag.FlagSet, args []string) (c comparison, err error) {
 	if c.works, c.faults, err = chooseWorks(list(*names), counts); err != nil {
 		return c, err
 	}
-	if c.delays != (delays{}) && len(c.faults) > 0 { // A relay would hide a crash.
+	// The delays would distort a fault. For example, a relay would hide a crash.
+	if c.delays != (delays{}) && len(c.faults) > 0 {
 		return c, errors.New("crash and freeze cannot be measured with delays; set WORKS='cycle renew queue'")
 	}
 	return c, nil

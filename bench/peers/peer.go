@@ -13,7 +13,7 @@ type peer interface {
 	String() string
 	// command returns the command line of a node, counted from 0. The node keeps its files in dir.
 	command(ports ports, node int, dir string) ([]string, error)
-	// connect opens count clients, which share their connections if the client library can do that.
+	// connect opens count clients, which share their connections unless that would slow them down.
 	// When ctx ends, the clients stop, even if they are blocked in a call.
 	connect(ctx context.Context, servers []string, count int) ([]client, error)
 	// nodePort returns the use of the port on which a node listens for the other nodes.

@@ -45,7 +45,7 @@ func (c comparison) tables(found results) string {
 	var tables []string
 	if len(c.works) > 0 {
 		t := newTable(c.peers, false)
-		text := t.header("rate (processor µs each: nodes + load)", "clients")
+		text := t.header("rate (CPU µs per operation: nodes + clients)", "clients")
 		for _, w := range c.works {
 			for _, clients := range w.clients {
 				text += t.row(found, w.counts, clients)

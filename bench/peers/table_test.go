@@ -27,7 +27,7 @@ func TestTables_CompareWhatWasMeasured(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"-works cycle,crash -clients 1,64 -busy 1,64": `
-| rate (processor µs each: nodes + load) | clients | etcd | ZooKeeper | leasehold | leasehold / best other |
+| rate (CPU µs per operation: nodes + clients) | clients | etcd | ZooKeeper | leasehold | leasehold / best other |
 |---|---|---|---|---|---|
 | acquire + release, cycles/s | 1 | 300 (1,500 + 20) | 200 | 450 | 1.50 |
 | acquire + release, cycles/s | 64 | – | – | 12,345 | – |
@@ -38,7 +38,7 @@ func TestTables_CompareWhatWasMeasured(t *testing.T) {
 | crashed leader (kill -9) | 64 | 1,500 (1,500–1,500; 1) | – | 100 (100–100; 1) | 15.00 |
 `,
 		"-works cycle -clients 1 -peers etcd,leasehold -baseline old": `
-| rate (processor µs each: nodes + load) | clients | etcd | leasehold | baseline | leasehold / best other | leasehold / baseline |
+| rate (CPU µs per operation: nodes + clients) | clients | etcd | leasehold | baseline | leasehold / best other | leasehold / baseline |
 |---|---|---|---|---|---|---|
 | acquire + release, cycles/s | 1 | 300 (1,500 + 20) | 450 | 500 | 1.50 | 0.90 |
 `,
@@ -48,7 +48,7 @@ func TestTables_CompareWhatWasMeasured(t *testing.T) {
 | crashed leader (kill -9) | 1 | 30 (20–40; 2) | 900 (900–900; 1) | 30.00 |
 `,
 		"-works cycle -clients 1 -peers etcd": `
-| rate (processor µs each: nodes + load) | clients | etcd |
+| rate (CPU µs per operation: nodes + clients) | clients | etcd |
 |---|---|---|
 | acquire + release, cycles/s | 1 | 300 (1,500 + 20) |
 `,

@@ -45,7 +45,7 @@ func (c *cluster) warmUp(ctx context.Context, w work) error {
 
 // mayStillRise reports whether the best rate in the second half of a warm-up is clearly above the
 // best rate in its first half. A rate rises in steps, and the pauses between them are longer on a
-// slower machine. So a warm-up continues for as long again as the rise has taken.
+// slower machine. So a warm-up lasts about twice as long as the rise, however long that takes.
 func mayStillRise(rates []float64) bool {
 	if len(rates) < minWarmUpRuns {
 		return true

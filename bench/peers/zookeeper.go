@@ -22,14 +22,15 @@ func (zookeeper) String() string { return "ZooKeeper" }
 
 func (zookeeper) nodePort() int { return forNodes }
 
-// command gives the node the same heap size as ZooKeeper's own start script. It sets
-// maxClientCnxns=0, because by default a node accepts only 60 connections from one address.
+// command gives the node the same heap size as ZooKeeper's own start script. By default, a node
+// accepts only 60 connections from one address, and only 50 new ones can wait, so it raises both limits.
 func (z zookeeper) command(ports ports, node int, dir string) ([]string, error) {
 	var config strings.Builder
 	fmt.Fprintf(&config, "dataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\n", dir, ports.port(node, forClients))
-	config.WriteString("tickTime=2000\ninitLimit=10\nsyncLimit=5\nmaxClientCnxns=0\nadmin.enableServer=false\n")
-	members := ports.advertised(z)
-	members[node] = ports.address(node, forNodes) // A node listens on its own entry, so that cannot be a relay.
+	config.WriteString("tickTime=2000\ninitLimit=10\nsyncLimit=5\nadmin.enableServer=false\n")
+	config.WriteString("maxClientCnxns=0\nclientPortListenBacklog=4096\n")
+	members := ports.advertised(z)                // Elections use other ports, which have no relays.
+	members[node] = ports.address(node, forNodes) // A node listens on the address in its own entry.
 	for i, address := range members {
 		fmt.Fprintf(&config, "server.%d=%s:%d\n", i+1, address, ports.port(i, forElections))
 	}
